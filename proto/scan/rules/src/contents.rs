@@ -1,8 +1,8 @@
 //! Lists the files and manifest fields of a published or rebuilt package, in a form that is the same for every ecosystem.
 
 pub mod file_kinds;
-#[cfg(test)]
-pub(crate) mod tests;
+pub(crate) mod version_stamp;
+pub(crate) mod vocabulary;
 
 use std::collections::{BTreeMap, HashSet};
 
@@ -307,6 +307,11 @@ impl PackageFile {
     /// Returns the file's content, which is empty if the content was not kept in memory.
     pub fn content(&self) -> &[u8] {
         self.packed.content.as_deref().unwrap_or_default()
+    }
+
+    /// Returns the top-level directory of the file's `key`, or an empty string for a file at the package's root.
+    pub(crate) fn top(&self) -> &str {
+        self.key.split_once('/').map_or("", |(top, _)| top)
     }
 
     /// Returns whether the file is code, as opposed to inert data, packaging metadata or a manifest.

@@ -8,12 +8,12 @@
 
 mod machine_code;
 mod noise;
-pub(crate) mod pairing;
+mod pairing;
 mod second;
 mod stamps;
 #[cfg(test)]
 mod tests;
-pub(crate) mod text;
+mod text;
 
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
@@ -22,17 +22,19 @@ use quorate_proto::account::Effect;
 use quorate_proto::comparison::AnomalyKind;
 
 use crate::contents::file_kinds::bundled_folder;
+use crate::contents::version_stamp::Stamp;
+use crate::contents::vocabulary::words;
 use crate::contents::{Contents, Field, PackageFile, PackagingRules, Role};
-use crate::origins::generated::{Generated, Known, MissingFromRebuild};
+pub use crate::difference_weight::DifferenceWeight;
+use crate::origins::generated::{Control, Generated, Known, MissingFromRebuild};
 use crate::origins::unreferenced;
-use crate::origins::version_stamp::Stamp;
 use crate::origins::{Evidence, FileOrigins, UnexplainedChange};
 use crate::releases::baseline::Baseline;
 pub use machine_code::differs_only_in_machine_code;
 pub use noise::ControlBuild;
-use pairing::{Counterparts, top};
+use pairing::Counterparts;
 use stamps::Texts;
-use text::{Surplus, differs_only_in_commit_id, words};
+use text::{Surplus, differs_only_in_commit_id};
 
 /// The maximum number of lines or statements with unknown words by which the previous release may differ from its own rebuild.
 ///
@@ -48,24 +50,6 @@ pub struct Rebuild<'a> {
     pub rebuilt: &'a Contents,
     /// The anomalies in the archive's structure that the published package has and the rebuilt package does not.
     pub anomalies: &'a BTreeSet<AnomalyKind>,
-}
-
-/// How strongly a difference counts against a release, ordered from least to most severe.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub enum DifferenceWeight {
-    /// The difference is in the packaging, and not in code.
-    #[default]
-    Packing,
-    /// The previous release differs from its own rebuild in the same way.
-    Known,
-    /// The rebuild did not produce this code, but the publisher's build usually generates code of this kind.
-    Unmade,
-    /// Code differs, but possibly only because the node builds the package differently than the publisher does.
-    Unclear,
-    /// The difference looks like new code, but rebuilding the previous release (a control build) could still show that it is normal.
-    Suspected,
-    /// The difference is new code.
-    New,
 }
 
 /// The severity of each difference between a package and its rebuild.
@@ -183,7 +167,7 @@ impl<'a> Differences<'a> {
             open.entry((&*one.change.member, one.change.published)).or_default().push(one);
         }
         let is_generated = |member: &&PackageFile| member.role == Role::Plain && !self.evidence.tree.has_by_name(member);
-        let generated: HashSet<_> = rebuilt.members.iter().filter(is_generated).map(top).collect();
+        let generated: HashSet<_> = rebuilt.members.iter().filter(is_generated).map(PackageFile::top).collect();
         let vocabulary = LazyCell::new(|| self.vocabulary());
         let of_history = LazyCell::new(|| words(self.git_history.unwrap_or_default()).collect::<HashSet<_>>());
         let other_bundles = other_bundles(published, &made);
@@ -216,7 +200,7 @@ impl<'a> Differences<'a> {
                     self.of_content((member, other), open, &is_known)
                 }
                 Some(other) if other.key == member.key => self.of_replaced(member, other),
-                _ if is_unproven => self.of_unmade(member, open, generated.contains(top(member))),
+                _ if is_unproven => self.of_unmade(member, open, generated.contains(member.top())),
                 _ => continue,
             };
             members.insert((place, None), weight);
@@ -314,7 +298,12 @@ impl<'a> Differences<'a> {
 
     /// Rates how suspicious it is that the rebuild did not write this published file.
     fn of_unmade(&self, member: &PackageFile, change: Option<&UnexplainedChange>, has_generated_neighbours: bool) -> DifferenceWeight {
-        let missing = MissingFromRebuild { change, has_generated_neighbours, previous: self.earlier, control: self.control };
+        let control = match self.control {
+            None => Control::NotBuilt,
+            Some(control) if control.lacks_alike(member) => Control::LacksAlike,
+            Some(_) => Control::LacksNoneAlike,
+        };
+        let missing = MissingFromRebuild { change, has_generated_neighbours, previous: self.earlier, control };
         match self.evidence.could_be_generated(member, Known::MissingFromRebuild(missing)) {
             Generated::Usually | Generated::Newly => DifferenceWeight::Unmade,
             Generated::Unclear => DifferenceWeight::Unclear,

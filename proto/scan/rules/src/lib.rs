@@ -13,15 +13,16 @@
 //! A release passes through the modules in this order:
 //!
 //! 1. [`contents`] lists the files of a package, and [`packaging`] says which of them an ecosystem's tools write or run.
-//! 2. [`releases`] chooses the earlier releases to compare with.
+//! 2. [`commit_files`] reads the release's commit, and [`releases`] chooses and summarizes the earlier releases to compare with.
 //! 3. [`origins`] finds where each file comes from: the commit, a rebuild, the packaging tool, an earlier release, or nowhere.
 //! 4. [`differences`] classifies the files in which a rebuild differs. A scan without builds skips this step.
 //! 5. [`signals`] finds the risk signals, such as a new install script or a new committer.
 //! 6. [`judge`] draws the conclusion, or asks for the facts that it still needs.
 //! 7. [`report`] writes the conclusion and its evidence in the format that nodes sign.
 //!
-//! [`git`] defines the git data that these steps read, and [`syntax`] parses JavaScript and Python for them. For a scan, [`upgrade`] then
-//! says which files are checked, and which changes a reviewer should read.
+//! [`git`] defines the git data that these steps read, [`syntax`] parses JavaScript and Python for them, [`capability`] recognizes what
+//! code can do, and `loading` decides which files can run. For a scan, [`upgrade`] then says which files are checked, and which changes a
+//! reviewer should read.
 //!
 //! [`actions`] has the rules for GitHub Actions, which have a commit but no published package.
 //!
@@ -32,15 +33,20 @@
 #![cfg_attr(doc, doc(hidden))]
 
 pub mod actions;
+pub mod capability;
+pub mod commit_files;
 pub mod contents;
+mod difference_weight;
 pub mod differences;
 pub mod git;
-mod inert;
 pub mod judge;
+mod loading;
 pub mod origins;
 pub mod packaging;
 pub mod releases;
 pub mod report;
 pub mod signals;
 pub mod syntax;
+#[cfg(test)]
+mod testing;
 pub mod upgrade;

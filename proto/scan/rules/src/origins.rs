@@ -13,25 +13,23 @@
 //! New code is the main reason for flagging a release. Possibly generated code is checked by a rebuild, and by the risk signals, which can
 //! hold the release for review.
 
-pub mod commit_files;
 pub(crate) mod generated;
 mod imports;
-pub(crate) mod references;
 pub(crate) mod rewrite;
 #[cfg(test)]
 mod tests;
 pub(crate) mod unreferenced;
 mod version_files;
-pub(crate) mod version_stamp;
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 
 use quorate_proto::account::{Change, Effect, Origins};
 
-use crate::contents::file_kinds::is_compiled;
+pub use crate::commit_files;
+use crate::commit_files::CommitFiles;
+use crate::contents::file_kinds::{is_compiled, is_named_as_document};
 use crate::contents::{Contents, Declared, Field, PackageFile, PackagingRules, REGISTRY_ENTRY, Role};
 use crate::releases::baseline::Baseline;
-use commit_files::CommitFiles;
 use generated::{Generated, Known};
 
 /// Everything that can explain the files of a published package.
@@ -221,6 +219,17 @@ impl UnexplainedChange {
 }
 
 impl Evidence<'_> {
+    /// Returns the indices of the published files that cannot run.
+    ///
+    /// A committed file with other content is left out, because committed code may read it in a way that no parser shows. Release tools do
+    /// rewrite documents such as the readme.
+    pub(crate) fn inert_files(&self) -> BTreeSet<usize> {
+        let is_edited = |member: &PackageFile| self.tree.originals.contains_key(&member.path) && !is_named_as_document(&member.path);
+        let mut inert = self.published.inert_files();
+        inert.retain(|place| !is_edited(&self.published.members[*place]));
+        inert
+    }
+
     /// Returns whether `member` was swapped for a file of the same name from another directory of the commit.
     ///
     /// A swap counts only if the previous release published the file that the commit has at `member`'s own path.

@@ -1,7 +1,11 @@
 //! Chooses, from the registry's list, the earlier releases that a release is compared with. Does no I/O.
+//!
+//! The submodules describe such a release: its files, its habits, and what has changed in the repository since then.
 
 pub mod baseline;
+pub(crate) mod counterparts;
 pub mod habits;
+pub mod source_changes;
 
 use std::cmp::{Ordering, Reverse};
 use std::collections::HashSet;

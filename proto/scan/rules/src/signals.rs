@@ -11,15 +11,15 @@
 //! release. Signed results call a signal a "departure". The rules are specified in `docs/spec/track-record.md`.
 
 pub mod action;
-pub mod capability;
 pub mod commits;
 pub mod go;
 pub mod package;
 pub mod settled;
-pub mod source_changes;
 
 use quorate_proto::track_record::{Departure, DepartureKind, TrackRecord, Weight};
 
+pub use crate::capability;
+pub use crate::releases::source_changes;
 use action::ActionHistory;
 use commits::CommitFacts;
 use go::GoModule;

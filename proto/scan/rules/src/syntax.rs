@@ -6,6 +6,7 @@
 
 mod bundles;
 mod javascript;
+mod outline;
 mod parser_work;
 pub(crate) mod python;
 #[cfg(test)]

@@ -3,7 +3,7 @@
 use memchr::memmem;
 use quorate_proto::machine_code::MachineCode;
 
-pub use crate::origins::version_stamp::is_stamped;
+pub use super::version_stamp::is_stamped;
 
 /// How many bytes after a call such as `require(` are searched for the name of the loaded file.
 const LOADED_BYTES_MAX: usize = 256;

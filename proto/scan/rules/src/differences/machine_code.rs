@@ -5,7 +5,7 @@
 use quorate_proto::comparison::{Difference, DifferenceClass};
 use quorate_proto::result::Outcome;
 
-use super::pairing::{Counterparts, top};
+use super::pairing::Counterparts;
 use super::{DifferenceWeight, DifferenceWeights, Rebuild};
 use crate::contents::file_kinds::{extension, is_compiled};
 use crate::contents::{PackageFile, Role};
@@ -44,7 +44,7 @@ pub fn differs_only_in_machine_code(outcome: &Outcome, evidence: &Evidence<'_>) 
 fn is_compiled_by_the_build<'a>(member: &'a PackageFile, made: &Counterparts<'a>, evidence: &Evidence<'_>) -> bool {
     let is_machine_code = |one: &PackageFile| one.role == Role::Plain && is_compiled(&one.path, one.content());
     // auditwheel copies the build image's libraries into a `*.libs` directory, under names that depend on their content.
-    let is_same = |other: &PackageFile| other.key == member.key || extension(top(member)) == "libs";
+    let is_same = |other: &PackageFile| other.key == member.key || extension(member.top()) == "libs";
     is_machine_code(member)
         && made.find(member).is_some_and(|other| is_same(other) && is_machine_code(other) && !evidence.tree.has_content(other))
 }

@@ -6,10 +6,11 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 
 use quorate_proto::comparison::AnomalyKind;
 
-use super::pairing::{Counterparts, top};
-use super::text::{Surplus, words};
+use super::pairing::Counterparts;
+use super::text::Surplus;
 use super::{Rebuild, surplus_terms, text};
 use crate::contents::file_kinds::extension;
+use crate::contents::vocabulary::words;
 use crate::contents::{Contents, Field, PackageFile, PackagingRules, Role};
 
 /// If at least this many files with the same extension differ from their rebuilds, all files with that extension are expected to differ.
@@ -47,7 +48,7 @@ impl<'a> ControlBuild<'a> {
         let (mut by_member, mut by_extension, mut unmade) = (HashMap::new(), HashMap::<_, (usize, Noise)>::new(), HashSet::new());
         for member in published.members.iter().filter(|member| matches!(member.role, Role::Plain | Role::Hook(_))) {
             let Some(other) = made.find(member) else {
-                unmade.insert((top(member), extension(&member.key)));
+                unmade.insert((member.top(), extension(&member.key)));
                 continue;
             };
             if other.packed.digest != member.packed.digest {
@@ -81,7 +82,7 @@ impl<'a> ControlBuild<'a> {
 
     /// Returns whether the previous release's rebuild also lacked a published file with the top-level directory and extension of `member`.
     pub(crate) fn lacks_alike(&self, member: &PackageFile) -> bool {
-        self.unmade.contains(&(top(member), extension(&member.key)))
+        self.unmade.contains(&(member.top(), extension(&member.key)))
     }
 
     /// Returns whether the previous release's rebuild also lacked a published manifest field with the same effect as `field`.

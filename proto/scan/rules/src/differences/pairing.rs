@@ -41,11 +41,6 @@ impl<'a> Counterparts<'a> {
     }
 }
 
-/// Returns the top-level directory of a file's path, or an empty string for a file at the package's root.
-pub(crate) fn top(member: &PackageFile) -> &str {
-    member.key.split_once('/').map_or("", |(top, _)| top)
-}
-
 fn kind(member: &PackageFile) -> (&str, &str) {
     (member.key.rsplit_once('/').map_or("", |(folder, _)| folder), extension(&member.key))
 }

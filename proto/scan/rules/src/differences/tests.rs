@@ -1,8 +1,8 @@
 #![expect(clippy::unwrap_used, reason = "tests")]
 
 use super::*;
+use crate::commit_files::CommitFiles;
 use crate::contents::{Declared, Manifests};
-use crate::origins::commit_files::CommitFiles;
 
 /// Packaging rules without any manifests. Together with an empty commit, they make every file count as generated.
 struct Bare;

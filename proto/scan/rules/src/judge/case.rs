@@ -9,8 +9,8 @@ use quorate_proto::track_record::TrackRecord;
 
 use super::source_status::SourceStatus;
 use crate::contents::file_kinds::is_inert;
+use crate::contents::version_stamp::Stamp;
 use crate::differences::{DifferenceWeight, DifferenceWeights};
-use crate::origins::version_stamp::Stamp;
 use crate::origins::{Evidence, FileOrigins};
 
 /// Everything that is known about a release so far.

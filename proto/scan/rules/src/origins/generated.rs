@@ -8,11 +8,9 @@ use quorate_proto::account::Effect;
 use super::{Evidence, UnexplainedChange, rewrite};
 use crate::contents::file_kinds::{extension, file_name, is_compiled, is_machine_code, namespace_of, stem};
 use crate::contents::{Contents, PackageFile, Role};
-use crate::differences::ControlBuild;
-use crate::differences::pairing::top;
 use crate::releases::baseline::Baseline;
-use crate::signals::package::counterparts::Counterpart;
-use crate::signals::source_changes::SourceChanges;
+use crate::releases::counterparts::Counterpart;
+use crate::releases::source_changes::SourceChanges;
 use crate::syntax;
 
 /// Whether a build could have generated a file.
@@ -57,7 +55,18 @@ pub(crate) struct MissingFromRebuild<'a> {
     pub(crate) has_generated_neighbours: bool,
     /// The published packages of the previous releases.
     pub(crate) previous: &'a [Contents],
-    pub(crate) control: Option<&'a ControlBuild<'a>>,
+    pub(crate) control: Control,
+}
+
+/// What a rebuild of the previous release (a control build) shows about files with the same top-level directory and extension.
+#[derive(Clone, Copy)]
+pub(crate) enum Control {
+    /// There is no control build.
+    NotBuilt,
+    /// The control build did not write such a published file either.
+    LacksAlike,
+    /// The control build wrote all such files that the previous release has.
+    LacksNoneAlike,
 }
 
 impl Evidence<'_> {
@@ -153,17 +162,17 @@ impl Evidence<'_> {
     /// Decides whether the publisher's build could have written a file that our rebuild did not write.
     fn could_another_build_write(&self, member: &PackageFile, missing: MissingFromRebuild<'_>) -> Generated {
         let had = |is_it: &dyn Fn(&PackageFile) -> bool| missing.previous.iter().any(|package| package.members.iter().any(is_it));
-        let is_alike = |other: &PackageFile| top(other) == top(member) && extension(&other.key) == extension(&member.key);
+        let is_alike = |other: &PackageFile| other.top() == member.top() && extension(&other.key) == extension(&member.key);
         match (missing.change, missing.control) {
             (Some(change), _) if !change.is_generated => Generated::No,
             (None, _) => Generated::Usually,
             _ if self.is_leftover(member) || self.was_constant(member) => Generated::Unclear,
             _ if self.tree.lacks(&member.path) || self.tree.expects_file(&member.path) => Generated::Usually,
             _ if !missing.has_generated_neighbours || had(&|other| other.key == member.key) => Generated::Usually,
-            (_, Some(control)) if control.lacks_alike(member) => Generated::Usually,
-            (_, Some(_)) => Generated::No,
-            (_, None) if had(&is_alike) => Generated::Unclear,
-            (_, None) => Generated::Unlikely,
+            (_, Control::LacksAlike) => Generated::Usually,
+            (_, Control::LacksNoneAlike) => Generated::No,
+            (_, Control::NotBuilt) if had(&is_alike) => Generated::Unclear,
+            (_, Control::NotBuilt) => Generated::Unlikely,
         }
     }
 

@@ -5,14 +5,14 @@ use std::io::{Cursor, Write as _};
 use std::pin::pin;
 use std::task::{Context, Poll, Waker};
 
-use super::commit_files::{CommitListing, CommitReader};
 use super::*;
-use crate::contents::tests::package;
+use crate::commit_files::{CommitListing, CommitReader};
 use crate::git::blob::blob_id;
 use crate::git::{Entry, EntryKind};
 use crate::packaging::cargo::CargoPackaging;
 use crate::packaging::npm::NpmPackaging;
 use crate::packaging::pypi::PythonPackaging;
+use crate::testing::package;
 
 /// Paths with their contents.
 type Files<'a> = &'a [(&'a str, &'a str)];

@@ -5,9 +5,9 @@
 use std::collections::BTreeSet;
 
 use super::Evidence;
-use super::references::{self, Referrer};
 use crate::contents::file_kinds::{is_compiled, module_name};
 use crate::contents::{Loading, PackageFile, Role};
+use crate::loading::references::{self, Referrer};
 
 /// The maximum number of files that are checked for references, because each needs a search through all other files.
 ///

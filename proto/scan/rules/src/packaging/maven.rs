@@ -13,7 +13,7 @@ use quorate_proto::result::Assist;
 
 use crate::contents::file_kinds::{extension, file_name, is_inert, is_leftover};
 use crate::contents::{Contents, Declared, Field, Loading, Manifests, PackageFile, PackagingRules, REGISTRY_ENTRY, Role};
-use crate::differences::DifferenceWeight;
+use crate::difference_weight::DifferenceWeight;
 use class::Class;
 use pom::{GRADLE, POM, Pom, may_be};
 

@@ -9,10 +9,10 @@ use quorate_proto::account::Effect;
 use serde::{Deserialize, Serialize};
 
 use super::habits::Habits;
+use crate::commit_files::CommitFiles;
 use crate::contents::file_kinds::{extension, file_name, is_compiled, is_machine_code, namespace_of};
+use crate::contents::vocabulary::words;
 use crate::contents::{Contents, Declared, Field, PackageFile, PackagingRules, REGISTRY_ENTRY, Role};
-use crate::differences::text::words;
-use crate::origins::commit_files::CommitFiles;
 use crate::syntax::only_lacks_comments;
 
 /// The size of the largest text file for which a digest of its words is kept, in bytes.

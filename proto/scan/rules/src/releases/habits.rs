@@ -5,9 +5,10 @@ use std::collections::BTreeSet;
 use quorate_proto::account::Effect;
 use serde::{Deserialize, Serialize};
 
+use crate::capability::Capability;
 use crate::contents::file_kinds::is_machine_code;
 use crate::contents::{Contents, Field, PackagingRules};
-use crate::signals::capability::{Capability, Uses};
+use crate::loading::capabilities::Uses;
 
 /// The properties of a published package that usually stay the same from release to release.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]

@@ -10,8 +10,8 @@ use std::sync::Arc;
 
 use quorate_proto::track_record::{DEPARTURES_LISTED_MAX, Departure, DepartureKind, TrackRecord, Weight};
 
-use super::capability::Capability;
 use super::commits::CommitFacts;
+use crate::capability::Capability;
 
 /// The facts about one version of a Go module.
 #[derive(Debug)]

@@ -11,10 +11,8 @@
 //! `FirstRelease`. This module raises that signal only if the registry no longer serves any of the earlier releases.
 
 mod comparison;
-pub(crate) mod counterparts;
 mod dependencies;
 mod files;
-mod install_files;
 pub mod source;
 mod upload;
 #[cfg(test)]
@@ -27,11 +25,11 @@ use quorate_proto::Timestamp;
 use quorate_proto::track_record::{Departure, DepartureKind, TrackRecord, Weight};
 
 use super::commits::CommitFacts;
-use super::source_changes::SourceChanges;
 use crate::contents::{Contents, Field};
 use crate::origins::{Evidence, FileOrigins};
 use crate::releases::baseline::Baseline;
 use crate::releases::habits::Habits;
+use crate::releases::source_changes::SourceChanges;
 use comparison::ReleaseComparison;
 pub use dependencies::DependencyFacts;
 pub(super) use files::MODULES;

@@ -16,7 +16,7 @@ use oxc_codegen::{Codegen, CodegenOptions};
 use oxc_parser::{ParseOptions, Parser};
 use oxc_span::{ContentEq, GetSpan, SourceType, Span};
 
-use super::versions::{Constant, Literal, Outline, Value};
+use super::outline::{Constant, Literal, Outline, Value};
 use super::{FOR_DISPLAY, FOR_FACTS, Limits, References, parser_work, replace_ranges};
 use crate::contents::file_kinds::extension;
 

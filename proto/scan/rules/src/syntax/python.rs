@@ -11,7 +11,7 @@ use ruff_python_ast::visitor::{self, Visitor};
 use ruff_python_ast::{Expr, ExprCall, FStringPart, InterpolatedStringElement, ModModule, Operator, Stmt};
 use ruff_python_parser::{Mode, Parsed, lexer, parse_module};
 
-use super::versions::{Constant, Literal, Outline, Value};
+use super::outline::{Constant, Literal, Outline, Value};
 use super::{References, replace_ranges, with_stack_for};
 
 /// The functions that import the module which their first argument names.

@@ -7,6 +7,7 @@ use std::ops::Range;
 use serde::de::IgnoredAny;
 
 use super::javascript::{self, Dialect};
+use super::outline::{Constant, Literal, Outline, Value};
 use super::{Language, python, replace_ranges, shebang, with_stack_for};
 use crate::contents::file_kinds::extension;
 use crate::git::abbreviates;
@@ -25,42 +26,6 @@ pub struct VersionChange<'a> {
     pub before: Option<&'a str>,
     /// The version of the release that the later file belongs to.
     pub after: &'a str,
-}
-
-/// The parts of a program that can state a version.
-#[derive(Default)]
-pub(super) struct Outline {
-    /// The constants that are defined or exported at the top level.
-    pub(super) constants: Vec<Constant>,
-    /// Whether the program has any other statement that has an effect.
-    pub(super) has_other_code: bool,
-    /// All strings in the program.
-    pub(super) strings: Vec<Literal>,
-}
-
-/// A string, or a literal part of a template.
-pub(super) struct Literal {
-    pub(super) range: Range<usize>,
-    pub(super) value: String,
-}
-
-/// A value, with all the names that one statement assigns it to.
-pub(super) struct Constant {
-    pub(super) names: Vec<String>,
-    /// Where the value is in the text.
-    pub(super) range: Range<usize>,
-    pub(super) value: Value,
-}
-
-#[derive(PartialEq, Eq)]
-pub(super) enum Value {
-    Text(String),
-    /// A tuple or an array of numbers and strings.
-    Parts(Vec<String>),
-    /// The value of another variable.
-    Name(String),
-    /// `None`, `null` or `void 0`.
-    Nothing,
 }
 
 /// Returns whether a file parses and holds nothing but constants that state the release's version or its commit.
@@ -140,12 +105,6 @@ impl Language {
 }
 
 impl Outline {
-    /// Adds a statement, which is `None` if it is not a constant.
-    pub(super) fn add(&mut self, constant: Option<Constant>) {
-        self.has_other_code |= constant.is_none();
-        self.constants.extend(constant);
-    }
-
     /// Returns the values that a new version may change, in the order of the text.
     ///
     /// These are the constants that hold the package's own version, and all other strings, which get no name.

@@ -48,7 +48,7 @@ pub(super) fn differing_settings(published: &Contents, manifest: &PackageFile, s
 mod tests {
     use super::*;
     use crate::contents::PackagingRules;
-    use crate::contents::tests::package;
+    use crate::testing::package;
 
     fn differs(packaging: &dyn PackagingRules, files: &[(&str, &str)], committed: &str) -> bool {
         let published = package(packaging, "demo.tgz", files);

@@ -7,7 +7,7 @@ use crate::contents::{Contents, PackageFile};
 use crate::origins::{Evidence, FileOrigins};
 use crate::releases::baseline::Baseline;
 use crate::releases::habits::Habits;
-use crate::signals::source_changes::SourceChanges;
+use crate::releases::source_changes::SourceChanges;
 
 /// A release together with the earlier releases that it is compared with.
 #[derive(Clone, Copy)]

@@ -9,16 +9,16 @@ use quorate_proto::Digest;
 use quorate_proto::account::Effect;
 use quorate_proto::track_record::{Departure, DepartureKind, Weight};
 
-use super::counterparts::Counterparts;
 use super::{ReleaseComparison, weight};
 use crate::contents::file_kinds::{extension, file_name, is_machine_code, names_a_platform};
+use crate::contents::vocabulary::words;
 use crate::contents::{Contents, PackageFile, REGISTRY_ENTRY};
-use crate::differences::text::words;
 use crate::origins::UnexplainedChange;
 use crate::origins::generated::{Generated, Known};
 use crate::origins::unreferenced;
 use crate::releases::baseline::Baseline;
-use crate::signals::source_changes::SourceChanges;
+use crate::releases::counterparts::Counterparts;
+use crate::releases::source_changes::SourceChanges;
 
 /// The extensions of files that programs import. Removing such a file can change what the package does.
 pub(crate) const MODULES: [&str; 6] = ["py", "js", "cjs", "mjs", "json", "rs"];

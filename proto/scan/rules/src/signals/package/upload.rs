@@ -5,14 +5,15 @@
 use quorate_proto::account::Effect;
 use quorate_proto::track_record::{Departure, DepartureKind, Weight};
 
-use super::counterparts::Counterpart;
-use super::{Backing, ReleaseComparison, install_files, weight};
+use super::{Backing, ReleaseComparison, weight};
 use crate::contents::file_kinds::is_machine_code;
 use crate::contents::{Declared, Field, PackageFile, REGISTRY_ENTRY, Role};
+use crate::loading::capabilities::Uses;
+use crate::loading::install_files;
 use crate::origins::generated::{Generated, Known};
+use crate::releases::counterparts::Counterpart;
 use crate::releases::habits::Habits;
-use crate::signals::capability::Uses;
-use crate::signals::source_changes::SourceChanges;
+use crate::releases::source_changes::SourceChanges;
 
 impl<'a> ReleaseComparison<'a> {
     pub(super) fn of_upload(&self) -> Vec<Departure> {

@@ -9,11 +9,11 @@ use serde_json::{Value, json};
 
 use super::source::{Lost, Prereleases};
 use super::*;
+use crate::commit_files::{CommitFiles, CommitListing, CommitReader};
 use crate::contents::PackagingRules;
 use crate::git::blob::blob_id;
 use crate::git::{Entry, EntryKind};
 use crate::judge::source_status::{CommitMatch, CommitPresence, SourceStatus};
-use crate::origins::commit_files::{CommitFiles, CommitListing, CommitReader};
 use crate::packaging::cargo::CargoPackaging;
 use crate::packaging::npm::{NpmPackaging, only_indexed};
 use crate::packaging::pypi::PythonPackaging;

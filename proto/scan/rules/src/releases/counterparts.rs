@@ -2,9 +2,9 @@
 
 use std::collections::{HashMap, HashSet};
 
+use super::baseline::{Baseline, Known};
 use crate::contents::file_kinds::{extension, file_name, is_machine_code, module_name};
 use crate::contents::{Contents, PackageFile};
-use crate::releases::baseline::{Baseline, Known};
 
 /// The minimum length of a hash in a file name. Shorter parts of a name are treated as ordinary words.
 const HASH_BYTES_MIN: usize = 8;

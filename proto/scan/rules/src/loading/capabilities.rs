@@ -3,14 +3,17 @@
 //! Users can import any module of a package, so every module counts, with one exception. An *auxiliary* file, such as a test, a benchmark
 //! or a maintainer's script, counts only if an entry point, an install script or another module can reach it.
 
+#[cfg(test)]
+mod tests;
+
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 use quorate_proto::account::Effect;
 
-use super::{Capability, aside_marker, has_patterns, patterns_in};
+use super::references::{self, Referrer, has_word};
+use crate::capability::{Capability, aside_marker, has_patterns, patterns_in};
 use crate::contents::file_kinds::{file_name, is_settings};
 use crate::contents::{Contents, Field, Loading, PackageFile, PackagingRules, Role};
-use crate::origins::references::{self, Referrer, has_word};
 use crate::syntax::{Language, is_declarations_only};
 
 /// The names of further auxiliary directories. They count only at the top of a package, and only if they are not Python packages.

@@ -6,9 +6,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_proto::account::Effect;
 
+use crate::capability::runs_other_code;
 use crate::contents::file_kinds::{extension, installed_path, is_compilable};
 use crate::contents::{Contents, PackageFile};
-use crate::signals::capability::runs_other_code;
 use crate::syntax::{Language, References};
 
 /// The file names, without their extensions, that stand for their directory in an import.
@@ -23,7 +23,7 @@ const PARTS_MAX: usize = 32;
 const HEADERS: [&str; 3] = ["h", "hh", "hpp"];
 
 /// Returns the indices of the files that the shell `commands` and the files at the indices `hooks` run, including the hooks themselves.
-pub(super) fn run_by<'a>(published: &'a Contents, commands: impl Iterator<Item = &'a str>, hooks: Vec<usize>) -> BTreeSet<usize> {
+pub(crate) fn run_by<'a>(published: &'a Contents, commands: impl Iterator<Item = &'a str>, hooks: Vec<usize>) -> BTreeSet<usize> {
     let names = Names::of(published);
     let mut reached = BTreeSet::from_iter(hooks);
     let mut pending: Vec<_> = commands.flat_map(paths).filter_map(|path| Target::of("", path)).collect();

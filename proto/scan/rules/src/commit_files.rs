@@ -2,17 +2,21 @@
 //!
 //! These are the object IDs of all files, the manifests, and the committed version of each file that was published with other content.
 
+mod attributes;
+mod export_subst;
+
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
 use quorate_proto::Digest;
 
-use super::version_stamp::Stamp;
 use crate::contents::file_kinds::{extension, file_name, is_compilable, is_inert, stem};
+use crate::contents::version_stamp::Stamp;
 use crate::contents::{Contents, Manifests, PackageFile, PackagingRules, Role, words};
-use crate::git::attributes::{self, AttributeUse, Checkouts};
+use crate::git::attributes::Checkouts;
 use crate::git::blob::blob_id;
 use crate::git::{Entry, EntryKind};
+use attributes::AttributeUse;
 
 /// The size of the largest source file that is read, in bytes.
 const TEXT_BYTES_MAX: u64 = 4 << 20;

@@ -1,16 +1,18 @@
 //! Finds the files of a package that cannot run. Does no I/O. SPEC account: Files that cannot run.
 
+#[cfg(test)]
+mod tests;
+
 use std::collections::{BTreeSet, HashMap, HashSet};
 
 use memchr::memmem;
 use quorate_proto::account::Effect;
 use serde_json::Value;
 
-use crate::contents::file_kinds::{extension, file_name, is_compiled, is_named_as_document, is_settings, stem};
+use crate::capability::runs_other_code;
+use crate::contents::file_kinds::{extension, file_name, is_compiled, is_settings, stem};
 use crate::contents::{Contents, Field, PackageFile, PackagingRules, Role, words};
-use crate::origins::Evidence;
 use crate::packaging::npm::{NpmPackaging, manifest};
-use crate::signals::capability::runs_other_code;
 use crate::syntax::{Language, is_declarations_only};
 
 const NPM_MANIFEST: &str = "package.json";
@@ -26,19 +28,6 @@ const OWN_LOCATION: [&str; 5] = ["__dirname", "__filename", "import.meta", "__fi
 const DOCUMENT_PREFIX_BYTES: usize = 6;
 /// The length of the longest file name, in bytes.
 const NAME_BYTES_MAX: usize = 255;
-
-impl Evidence<'_> {
-    /// Returns the indices of the published files that cannot run.
-    ///
-    /// A committed file with other content is left out, because committed code may read it in a way that no parser shows. Release tools do
-    /// rewrite documents such as the readme.
-    pub(crate) fn inert_files(&self) -> BTreeSet<usize> {
-        let is_edited = |member: &PackageFile| self.tree.originals.contains_key(&member.path) && !is_named_as_document(&member.path);
-        let mut inert = self.published.inert_files();
-        inert.retain(|place| !is_edited(&self.published.members[*place]));
-        inert
-    }
-}
 
 impl Contents {
     /// Returns the indices of the files that cannot run.

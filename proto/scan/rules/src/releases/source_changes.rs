@@ -4,8 +4,8 @@ use std::collections::HashSet;
 use std::sync::OnceLock;
 
 use crate::contents::file_kinds::{bundled_folder, extension, is_build_file, is_compilable, is_lock_file, is_machine_code, stem};
+use crate::contents::vocabulary::words;
 use crate::contents::{PackageFile, words as names};
-use crate::differences::text::words;
 
 /// Lower-case words whose first appearance in a build file shows that the build has begun to compile code.
 const COMPILERS: [&str; 16] = [

@@ -8,9 +8,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use memchr::memmem;
 
+use crate::capability::runs_other_code;
 use crate::contents::file_kinds::{extension, file_name, is_of_developers, module_name};
 use crate::contents::{Contents, Loading, PackageFile, PackagingRules, Role};
-use crate::signals::capability::runs_other_code;
 use crate::syntax::{Language, References};
 
 /// Lower-case substrings of the calls that list a directory.

@@ -1,12 +1,13 @@
 //! Tests which files count for the first use of a capability.
 
-use super::{Capability, Uses};
+use super::Uses;
+use crate::capability::Capability;
 use crate::contents::PackagingRules;
-use crate::contents::tests::package;
 use crate::packaging::cargo::CargoPackaging;
 use crate::packaging::npm::NpmPackaging;
 use crate::packaging::pypi::PythonPackaging;
 use crate::releases::habits::Habits;
+use crate::testing::package;
 
 const SCRIPT: &str = "require('child_process').exec('git status');\n";
 const PYTHON: &str = "import subprocess\n";

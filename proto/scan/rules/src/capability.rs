@@ -3,10 +3,6 @@
 //! The patterns are plain substrings, so an attacker can evade them. A match shows that a package's behaviour has changed between releases,
 //! but does not prove an attack.
 
-mod loaded;
-#[cfg(test)]
-mod loaded_tests;
-
 use std::collections::BTreeMap;
 
 use Capability::{Evaluation, Network, Processes};
@@ -14,7 +10,6 @@ use memchr::memmem;
 use serde::{Deserialize, Serialize};
 
 use crate::contents::file_kinds::{extension, file_name};
-pub(crate) use loaded::Uses;
 
 /// A security-relevant operation that code can perform.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -136,7 +131,7 @@ fn patterns_for(path: &str) -> Option<Patterns> {
 }
 
 /// Like [`used_by`], but for a file in any directory and with any name.
-fn patterns_in(path: &str, content: &[u8]) -> BTreeMap<Capability, &'static str> {
+pub(crate) fn patterns_in(path: &str, content: &[u8]) -> BTreeMap<Capability, &'static str> {
     let Some(patterns) = patterns_for(path) else { return BTreeMap::new() };
     let shows = |pattern: &'static str| match pattern.strip_prefix('\'').and_then(|quoted| quoted.strip_suffix('\'')) {
         Some(module) => imports(content, module).then_some(module),
@@ -149,7 +144,7 @@ fn patterns_in(path: &str, content: &[u8]) -> BTreeMap<Capability, &'static str>
 /// If a file is a test, an example, documentation or a type declaration, returns the part of its path that says so.
 ///
 /// That is a directory such as `tests`, or else the file's name without its last extension.
-fn aside_marker(path: &str) -> Option<&str> {
+pub(crate) fn aside_marker(path: &str) -> Option<&str> {
     // The directories of a Java class spell its package name, so `com/example` does not hold examples.
     let has_folders = !matches!(extension(path), "class" | "java");
     let name = file_name(path);
