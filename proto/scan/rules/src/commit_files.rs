@@ -7,12 +7,13 @@ mod export_subst;
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+use std::sync::OnceLock;
 
 use quorate_proto::Digest;
 
 use crate::contents::file_kinds::{extension, file_name, is_compilable, is_inert, stem};
 use crate::contents::version_stamp::Stamp;
-use crate::contents::{Contents, Manifests, PackageFile, PackagingRules, Role, words};
+use crate::contents::{Contents, Declarations, Declared, Field, Manifests, PackageFile, PackagingRules, Role, words};
 use crate::git::attributes::Checkouts;
 use crate::git::blob::blob_id;
 use crate::git::{Entry, EntryKind};
@@ -95,6 +96,8 @@ pub struct CommitFiles {
     pub originals: BTreeMap<String, Option<Vec<u8>>>,
     /// The manifests in the package's directory and in the directories above it.
     pub manifests: Manifests,
+    /// The parsed form of `manifests`. It is made on first use, because a manifest that is published unchanged needs no parsing.
+    declarations: OnceLock<Option<Box<dyn Declarations>>>,
     /// Names that the manifests or `.gitignore` mention but the package's directory does not contain. They are probably build outputs.
     outputs: HashSet<String>,
     /// The names of the submodules that could not be fetched.
@@ -181,6 +184,17 @@ impl CommitFiles {
     pub fn size_bytes(&self) -> usize {
         let texts = self.originals.values().flatten().map(Vec::len).chain(self.manifests.texts().map(str::len));
         self.blobs.len() * FILE_BYTES + texts.sum::<usize>()
+    }
+
+    /// Returns the parsed manifests, or `None` if the ecosystem has none.
+    pub(crate) fn declarations(&self, packaging: &dyn PackagingRules) -> Option<&dyn Declarations> {
+        self.declarations.get_or_init(|| packaging.declarations(&self.manifests)).as_deref()
+    }
+
+    /// Returns whether the commit's manifests declare a field of a published manifest.
+    pub(crate) fn declares(&self, field: &Field, packaging: &dyn PackagingRules) -> Declared {
+        // Packaging rules outside this crate may implement only `PackagingRules::declares`.
+        self.declarations(packaging).map_or_else(|| packaging.declares(&self.manifests, field), |parsed| parsed.declares(field))
     }
 
     /// Returns whether the commit contains the content of `member`.

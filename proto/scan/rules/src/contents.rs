@@ -4,7 +4,8 @@ pub mod file_kinds;
 pub(crate) mod version_stamp;
 pub(crate) mod vocabulary;
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::fmt::Debug;
 
 use quorate_normalize::{ArchiveMember, Limits};
 use quorate_proto::Digest;
@@ -105,12 +106,16 @@ pub trait PackagingRules: Sync {
     /// Adds the manifests that a release tool derives from the committed ones in a fixed way.
     fn add_implied_manifests(&self, _source: &mut Manifests, _published: &Contents) {}
 
-    /// Returns whether the source's manifests declare a field of a published manifest.
-    fn declares(&self, source: &Manifests, field: &Field) -> Declared;
+    /// Parses the source's manifests. Returns `None` if the ecosystem has no manifests.
+    fn declarations(&self, _source: &Manifests) -> Option<Box<dyn Declarations>> {
+        None
+    }
 
-    /// Returns whether the source's manifests have this very field, and not only a placeholder that packaging tools replace.
-    fn declares_verbatim(&self, source: &Manifests, field: &Field) -> bool {
-        self.declares(source, field) == Declared::Yes
+    /// Returns whether the source's manifests declare a field of a published manifest.
+    ///
+    /// Each call parses the manifests. The rules therefore ask the commit's files, which keep the result of [`Self::declarations`].
+    fn declares(&self, source: &Manifests, field: &Field) -> Declared {
+        self.declarations(source).map_or(Declared::No, |declarations| declarations.declares(field))
     }
 
     /// Returns whether the registry's metadata should repeat the package's own manifest, so that each field of [`REGISTRY_ENTRY`] is a
@@ -122,6 +127,24 @@ pub trait PackagingRules: Sync {
     /// Returns the names of the dependencies in a manifest that a default installation leaves out.
     fn optional_dependencies(&self, _manifest: &PackageFile) -> Vec<String> {
         Vec::new()
+    }
+}
+
+/// The parsed manifests of a commit. It has no access to their text, so a question about a field cannot parse them again.
+pub trait Declarations: Debug + Send + Sync {
+    /// Returns whether the manifests declare a field of a published manifest.
+    fn declares(&self, field: &Field) -> Declared;
+
+    /// Returns whether the manifests have this very field, and not only a placeholder that packaging tools replace.
+    fn declares_verbatim(&self, field: &Field) -> bool {
+        self.declares(field) == Declared::Yes
+    }
+
+    /// Returns the keys of the settings that `manifest`, a file of `published`, adds, changes or removes.
+    ///
+    /// Removing or reordering a setting can change which code runs too, so it is not enough that each published field is declared.
+    fn differing_settings(&self, _published: &Contents, _manifest: &PackageFile) -> BTreeSet<String> {
+        BTreeSet::new()
     }
 }
 

@@ -170,14 +170,15 @@ impl<'a> Differences<'a> {
         let generated: HashSet<_> = rebuilt.members.iter().filter(is_generated).map(PackageFile::top).collect();
         let vocabulary = LazyCell::new(|| self.vocabulary());
         let of_history = LazyCell::new(|| words(self.git_history.unwrap_or_default()).collect::<HashSet<_>>());
+        let usual_terms = LazyCell::new(|| self.usual_terms());
         let other_bundles = other_bundles(published, &made);
         let mut members = BTreeMap::new();
         for (place, member) in published.members.iter().enumerate() {
             let open = open.get(&(&*member.packed.name, member.packed.digest)).map(Vec::as_slice).unwrap_or_default();
             if let Role::Manifest(fields) = &member.role {
                 for (field, one) in fields.iter().filter_map(|field| Some((field, open.iter().find(|one| one.is_about(field))?))) {
-                    members
-                        .insert((place, Some(field.clone())), if one.is_generated { self.of_term(field) } else { DifferenceWeight::New });
+                    let weight = if one.is_generated { self.of_term(field, &usual_terms) } else { DifferenceWeight::New };
+                    members.insert((place, Some(field.clone())), weight);
                 }
                 continue;
             }
@@ -207,7 +208,7 @@ impl<'a> Differences<'a> {
         }
         for (place, term) in surplus_terms(self.release, self.evidence.packer) {
             if term.effect == Effect::Dependency {
-                let weight = self.of_term(&term);
+                let weight = self.of_term(&term, &usual_terms);
                 members.entry((place, Some(term))).or_insert(weight);
             }
         }
@@ -313,14 +314,9 @@ impl<'a> Differences<'a> {
     }
 
     /// Rates a published manifest field that the rebuild did not write in the same form, but that release tools may have written.
-    fn of_term(&self, field: &Field) -> DifferenceWeight {
-        let own = field.unstamped(&self.release.published.version);
-        let has = |file: &Contents| {
-            let mut terms = file.members.iter().flat_map(|member| self.evidence.packer.terms(member));
-            terms.any(|term| term.unstamped(&file.version) == own)
-        };
+    fn of_term(&self, field: &Field, usual_terms: &BTreeSet<Field>) -> DifferenceWeight {
         match self.control {
-            _ if !self.earlier.is_empty() && self.earlier.iter().all(has) => DifferenceWeight::Known,
+            _ if usual_terms.contains(&field.unstamped(&self.release.published.version)) => DifferenceWeight::Known,
             Some(control) if control.rewrites(field) => DifferenceWeight::Known,
             Some(_) => DifferenceWeight::New,
             None => DifferenceWeight::Unclear,
@@ -347,6 +343,14 @@ impl<'a> Differences<'a> {
 
     fn is_misplaced(&self, member: &PackageFile) -> bool {
         self.evidence.tree.has_content(member) && !self.evidence.tree.has_by_name(member)
+    }
+
+    /// Returns the manifest fields that every previous release has, each with a placeholder for that release's version.
+    fn usual_terms(&self) -> BTreeSet<Field> {
+        let of = |file: &Contents| -> BTreeSet<_> {
+            file.members.iter().flat_map(|member| self.evidence.packer.terms(member)).map(|term| term.unstamped(&file.version)).collect()
+        };
+        self.earlier.iter().map(of).reduce(|all, one| &all & &one).unwrap_or_default()
     }
 
     /// Returns the words that are no sign of new code: those that every previous release contains, and those in the published file paths.

@@ -219,6 +219,11 @@ impl UnexplainedChange {
 }
 
 impl Evidence<'_> {
+    /// Returns whether the commit's manifests declare a field of a published manifest.
+    pub(crate) fn declares(&self, field: &Field) -> Declared {
+        self.tree.declares(field, self.packer)
+    }
+
     /// Returns the indices of the published files that cannot run.
     ///
     /// A committed file with other content is left out, because committed code may read it in a way that no parser shows. Release tools do
@@ -302,13 +307,13 @@ impl Evidence<'_> {
 
     fn field(&self, member: &PackageFile, field: &Field, written: &BTreeSet<&Field>) -> Option<UnexplainedChange> {
         let always = |holds: &dyn Fn(&Baseline) -> bool| !self.baselines.is_empty() && self.baselines.iter().copied().all(holds);
-        let declared = self.packer.declares(&self.tree.manifests, field);
+        let declared = self.declares(field);
         if member.path == REGISTRY_ENTRY && self.packer.entry_repeats_manifest() {
             // Tools that rewrite a manifest write the result into both the package and the registry's metadata, so they explain no
             // mismatch. One that earlier releases had too is not flagged, but it stays open for the comparison with older releases.
             let is_generated = declared != Declared::No || always(&|known| known.has_in_entry(field, &self.published.version));
             let change = change(member, field.effect, Some(field.name.clone()));
-            let is_committed = self.packer.declares_verbatim(&self.tree.manifests, field);
+            let is_committed = self.tree.declarations(self.packer).is_some_and(|parsed| parsed.declares_verbatim(field));
             return (!is_committed).then_some(UnexplainedChange { change, is_generated, is_added_at_release: false });
         }
         if declared == Declared::Yes || always(&|known| known.has_field(field, &self.published.version)) {

@@ -12,7 +12,6 @@
 
 pub mod changes;
 pub mod checks;
-mod manifests;
 
 /// How far a file has been checked, ordered from the least to the most urgent for a reviewer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -12,10 +12,9 @@ use serde_json::Value;
 use crate::capability::runs_other_code;
 use crate::contents::file_kinds::{extension, file_name, is_compiled, is_settings, stem};
 use crate::contents::{Contents, Field, PackageFile, PackagingRules, Role, words};
-use crate::packaging::npm::{NpmPackaging, manifest};
+use crate::packaging::npm::{MANIFEST as NPM_MANIFEST, NpmPackaging, manifest};
 use crate::syntax::{Language, is_declarations_only};
 
-const NPM_MANIFEST: &str = "package.json";
 /// The keys of a `package.json` that name no code to run.
 const HARMLESS_KEYS: [&str; 7] = ["name", "private", "sideEffects", "type", "types", "typings", "version"];
 /// The extensions of the files that Cython writes.

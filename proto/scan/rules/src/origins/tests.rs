@@ -13,6 +13,8 @@ use crate::packaging::cargo::CargoPackaging;
 use crate::packaging::npm::NpmPackaging;
 use crate::packaging::pypi::PythonPackaging;
 use crate::testing::package;
+use crate::upgrade::FileOrigin;
+use crate::upgrade::checks::FileChecks;
 
 /// Paths with their contents.
 type Files<'a> = &'a [(&'a str, &'a str)];
@@ -327,5 +329,26 @@ fn a_directory_that_no_cargo_target_reaches_is_stray() {
         let main = release.published.members.iter().find(|member| member.path == "old/main.rs").unwrap();
         let may_be_target = settings.contains("old/") || settings == "not TOML";
         assert_eq!(CargoPackaging.loading(&release.published, main) == crate::contents::Loading::Unknown, may_be_target, "{settings}");
+    }
+}
+
+#[test]
+fn the_one_changed_feature_among_two_thousand_is_found() {
+    let manifest = |last: &str| {
+        let features: Vec<_> = (1..2000).map(|number| format!("f{number} = ['f{}']", number - 1)).collect();
+        format!("[package]\nname = 'demo'\n[features]\n{}\nf0 = ['{last}']\n", features.join("\n"))
+    };
+    let committed = manifest("std");
+    for (last, expected) in [("std", &[][..]), ("insecure", &["features.f0"])] {
+        // Cargo rewrites the manifest, so the published file is never the committed one.
+        let published = package(&CargoPackaging, "demo.crate", &[("Cargo.toml", &format!("# generated\n{}", manifest(last)))]);
+        let Release { packaging, published, tree } = Release::new(&CargoPackaging, published, &[("Cargo.toml", &committed)]);
+        assert_eq!(published.members[0].fields().len(), 2000);
+        let evidence = Evidence { packer: packaging, published: &published, tree: &tree, baselines: &[], rebuilt: None };
+        let origins = FileOrigins::of(&evidence);
+        assert_eq!(origins.open.iter().filter_map(|open| open.change.field.as_deref()).collect::<Vec<_>>(), expected);
+        let origin = FileChecks::of(&evidence, &origins, Some("commit")).origin_of(&published.members[0]);
+        assert_eq!(origin, if expected.is_empty() { FileOrigin::Manifest } else { FileOrigin::Edited });
+        assert_eq!(Baseline::of(&published, &tree, packaging).adds(Effect::EntryPoint), !expected.is_empty());
     }
 }

@@ -3,19 +3,20 @@
 mod features;
 pub mod index;
 
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 
 use quorate_normalize::ArchiveMember;
 use quorate_proto::account::Effect;
 use toml::{Table, Value};
 
+use super::{Settings, differing_keys};
 use crate::contents::file_kinds::{extension, file_name, is_resource};
-use crate::contents::{Contents, Declared, Field, Loading, Manifests, PackageFile, PackagingRules, Role};
+use crate::contents::{Contents, Declarations, Declared, Field, Loading, Manifests, PackageFile, PackagingRules, Role};
 
-const MANIFEST: &str = "Cargo.toml";
-pub(crate) const BUILD_SCRIPT: &str = "build.rs";
+pub(super) const MANIFEST: &str = "Cargo.toml";
+const BUILD_SCRIPT: &str = "build.rs";
 /// The setting that switches the build script off. Cargo also writes it into each crate that has no build script.
-pub(crate) const NO_BUILD_SCRIPT: &str = "package.build = false";
+const NO_BUILD_SCRIPT: &str = "package.build = false";
 /// The dependency tables that affect the users of a crate, unlike `dev-dependencies`.
 const DEPENDENCIES: [&str; 3] = ["dependencies", "build-dependencies", "build_dependencies"];
 
@@ -23,9 +24,16 @@ const DEPENDENCIES: [&str; 3] = ["dependencies", "build-dependencies", "build_de
 #[derive(Clone, Copy, Debug)]
 pub struct CargoPackaging;
 
+/// What the committed `Cargo.toml` declares, including what it inherits from a workspace.
+#[derive(Debug)]
+struct Committed {
+    fields: BTreeSet<Field>,
+    settings: Settings,
+}
+
 impl PackagingRules for CargoPackaging {
     fn naming_part(&self, member: &PackageFile) -> Vec<u8> {
-        let Some(mut manifest) = toml::from_slice::<Table>(member.content()).ok().filter(|_| member.path == MANIFEST) else {
+        let Some(mut manifest) = published_manifest(member) else {
             return member.content().to_vec();
         };
         // Cargo lists these targets when it packages a crate, but never builds them for the crate's users.
@@ -63,7 +71,7 @@ impl PackagingRules for CargoPackaging {
     }
 
     fn terms(&self, member: &PackageFile) -> Vec<Field> {
-        let manifest: Table = if member.path == MANIFEST { toml::from_slice(member.content()).unwrap_or_default() } else { Table::new() };
+        let manifest = published_manifest(member).unwrap_or_default();
         let term = |(key, own): (&String, &Value)| {
             Field::new(Effect::Dependency, key, own.get("version").unwrap_or(own).as_str().unwrap_or_default())
         };
@@ -74,8 +82,12 @@ impl PackagingRules for CargoPackaging {
         path == MANIFEST
     }
 
-    fn declares(&self, source: &Manifests, field: &Field) -> Declared {
-        if fields(&parsed(source.text(MANIFEST)), &workspaces(source)).contains(field) { Declared::Yes } else { Declared::No }
+    fn declarations(&self, source: &Manifests) -> Option<Box<dyn Declarations>> {
+        let manifest = parsed(source.text(MANIFEST));
+        let above = source.above.iter().filter_map(|text| parsed(text).remove("workspace"));
+        let workspaces: Vec<_> = manifest.get("workspace").cloned().into_iter().chain(above).collect();
+        let fields = fields(&manifest, &workspaces);
+        Some(Box::new(Committed { settings: settings(&manifest, &fields), fields: fields.into_iter().collect() }))
     }
 
     fn entry_repeats_manifest(&self) -> bool {
@@ -83,8 +95,23 @@ impl PackagingRules for CargoPackaging {
     }
 
     fn optional_dependencies(&self, member: &PackageFile) -> Vec<String> {
-        let manifest = toml::from_slice(member.content()).ok().filter(|_| member.path == MANIFEST);
-        manifest.iter().flat_map(features::optional_dependencies).collect()
+        published_manifest(member).iter().flat_map(features::optional_dependencies).collect()
+    }
+}
+
+impl Declarations for Committed {
+    fn declares(&self, field: &Field) -> Declared {
+        if self.fields.contains(field) { Declared::Yes } else { Declared::No }
+    }
+
+    fn differing_settings(&self, published: &Contents, manifest: &PackageFile) -> BTreeSet<String> {
+        if manifest.path != MANIFEST {
+            return BTreeSet::new();
+        }
+        let has_build_script = published.members.iter().any(|file| file.path == BUILD_SCRIPT);
+        let mut keys = differing_keys(&published_settings(manifest), &self.settings);
+        keys.retain(|key| has_build_script || key != NO_BUILD_SCRIPT);
+        keys
     }
 }
 
@@ -92,15 +119,21 @@ fn parsed(text: &str) -> Table {
     toml::from_str(text).unwrap_or_default()
 }
 
-fn workspaces(source: &Manifests) -> Vec<Value> {
-    source.texts().filter_map(|text| parsed(text).remove("workspace")).collect()
+/// Parses `file` if it is the crate's manifest.
+fn published_manifest(file: &PackageFile) -> Option<Table> {
+    if file.path == MANIFEST { toml::from_slice(file.content()).ok() } else { None }
 }
 
-/// Returns the settings of a `Cargo.toml` that determine which code is compiled. It can inherit from the workspaces in `source`.
-pub(crate) fn settings(text: &str, source: &Manifests) -> BTreeMap<String, String> {
-    let manifest = parsed(text);
+/// Returns the settings of a published `Cargo.toml`.
+pub(super) fn published_settings(file: &PackageFile) -> Settings {
+    let manifest = parsed(&String::from_utf8_lossy(file.content()));
+    settings(&manifest, &fields(&manifest, &[]))
+}
+
+/// Returns the settings that determine which code is compiled: the manifest's `fields`, and whether it switches the build script off.
+fn settings(manifest: &Table, fields: &[Field]) -> Settings {
     let build = manifest.get("package").and_then(|package| package.get("build")?.as_bool());
-    let keys = fields(&manifest, &workspaces(source)).into_iter().map(|field| format!("{} = {}", field.name, field.value));
+    let keys = fields.iter().map(|field| format!("{} = {}", field.name, field.value));
     keys.chain((build == Some(false)).then(|| NO_BUILD_SCRIPT.to_owned())).map(|key| (key, String::new())).collect()
 }
 
@@ -177,8 +210,9 @@ mod tests {
         let whole = |rest: &str| format!("[package]\nname = 'demo'\n{rest}");
         let above = vec!["[workspace.dependencies]\nleaf = { version = '1', features = ['std'] }".to_owned()];
         let source = Manifests { own: [(MANIFEST.to_owned(), whole(source))].into(), above };
+        let committed = CargoPackaging.declarations(&source).unwrap();
         let fields = fields(&toml::from_str(&whole(published)).unwrap(), &[]);
-        fields.into_iter().filter(|field| CargoPackaging.declares(&source, field) == Declared::No).map(|field| field.name).collect()
+        fields.into_iter().filter(|field| committed.declares(field) == Declared::No).map(|field| field.name).collect()
     }
 
     #[test]

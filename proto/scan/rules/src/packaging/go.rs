@@ -2,7 +2,7 @@
 
 use quorate_normalize::ArchiveMember;
 
-use crate::contents::{Contents, Declared, Field, Manifests, PackagingRules, Role};
+use crate::contents::{Contents, PackagingRules, Role};
 
 struct GoPackaging;
 
@@ -13,10 +13,6 @@ impl PackagingRules for GoPackaging {
 
     fn is_source_manifest(&self, _path: &str) -> bool {
         false
-    }
-
-    fn declares(&self, _source: &Manifests, _field: &Field) -> Declared {
-        Declared::No
     }
 }
 

@@ -12,7 +12,7 @@ use quorate_proto::account::Effect;
 use quorate_proto::result::Assist;
 
 use crate::contents::file_kinds::{extension, file_name, is_inert, is_leftover};
-use crate::contents::{Contents, Declared, Field, Loading, Manifests, PackageFile, PackagingRules, REGISTRY_ENTRY, Role};
+use crate::contents::{Contents, Declarations, Declared, Field, Loading, Manifests, PackageFile, PackagingRules, REGISTRY_ENTRY, Role};
 use crate::difference_weight::DifferenceWeight;
 use class::Class;
 use pom::{GRADLE, POM, Pom, may_be};
@@ -40,6 +40,15 @@ pub const POM_WRITERS: [&str; 2] = ["flatten-maven-plugin", "maven-shade-plugin"
 /// The packaging rules of Maven.
 #[derive(Clone, Copy, Debug)]
 pub struct MavenPackaging;
+
+/// What the committed POMs declare.
+#[derive(Debug)]
+struct Committed {
+    /// The names of the dependencies. A name may contain a property that another POM defines.
+    dependencies: Vec<String>,
+    /// Whether a tool writes the published POM, which may then have other dependencies than the committed POMs.
+    is_written: bool,
+}
 
 impl PackagingRules for MavenPackaging {
     fn has_top_folder(&self, _: &str) -> bool {
@@ -83,24 +92,29 @@ impl PackagingRules for MavenPackaging {
     }
 
     fn terms(&self, member: &PackageFile) -> Vec<Field> {
-        Pom::parse(member.content()).filter(|_| member.path == POM).map_or_else(|| member.fields().to_vec(), |pom| pom.terms)
+        let pom = if member.path == POM { Pom::parse(member.content()) } else { None };
+        pom.map_or_else(|| member.fields().to_vec(), |pom| pom.terms)
     }
 
     fn is_source_manifest(&self, path: &str) -> bool {
         path == POM || GRADLE.contains(&path)
     }
 
-    fn declares(&self, source: &Manifests, field: &Field) -> Declared {
-        let poms = || source.texts().filter_map(|text| Pom::parse(text.as_bytes()));
+    fn declarations(&self, source: &Manifests) -> Option<Box<dyn Declarations>> {
+        let poms = source.texts().filter_map(|text| Pom::parse(text.as_bytes()));
         // In a parent POM, `${project.groupId}` resolves to the group of each child module, so the unresolved name is matched too.
         let names =
             |pom: Pom| pom.fields.into_iter().chain(pom.terms.into_iter().filter(|term| term.name.starts_with("${project.groupId}:")));
         let is_written = source.text(POM).is_empty() || source.texts().any(|text| POM_WRITERS.iter().any(|plugin| text.contains(plugin)));
+        Some(Box::new(Committed { dependencies: poms.flat_map(names).map(|field| field.name).collect(), is_written }))
+    }
+}
+
+impl Declarations for Committed {
+    fn declares(&self, field: &Field) -> Declared {
         match field.effect {
-            Effect::Dependency if poms().flat_map(names).any(|own| own.name == field.name || is_open(&own.name, &field.name)) => {
-                Declared::Yes
-            }
-            Effect::Dependency if !is_written => Declared::No,
+            Effect::Dependency if self.dependencies.iter().any(|own| *own == field.name || is_open(own, &field.name)) => Declared::Yes,
+            Effect::Dependency if !self.is_written => Declared::No,
             _ => Declared::Derivable,
         }
     }

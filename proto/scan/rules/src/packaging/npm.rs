@@ -1,18 +1,19 @@
 //! The packaging rules for npm: what packaging tools write into `package.json`, and which fields can cause code to run. Does no I/O.
 
-pub(crate) mod settings;
+pub(super) mod settings;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_normalize::ArchiveMember;
 use quorate_proto::account::Effect;
 use serde_json::{Map, Value, json};
 
 use crate::contents::file_kinds::{extension, file_name, is_resource, names_a_platform};
-use crate::contents::{Contents, Declared, Field, Loading, Manifests, PackageFile, PackagingRules, Role};
+use crate::contents::{Contents, Declarations, Declared, Field, Loading, Manifests, PackageFile, PackagingRules, Role};
 use crate::git::url::public_repository;
+use settings::CommittedSettings;
 
-const MANIFEST: &str = "package.json";
+pub(crate) const MANIFEST: &str = "package.json";
 /// The file that lists the `@types` packages whose library now has its own declarations.
 ///
 /// The last release of such a package is a stub that only depends on the library. This file is its only source.
@@ -21,6 +22,8 @@ pub const STUB_LIST: &str = "notNeededPackages.json";
 pub const INSTALL_SCRIPTS: [&str; 3] = ["preinstall", "install", "postinstall"];
 const DEPENDENCIES: [&str; 3] = ["dependencies", "optionalDependencies", "peerDependencies"];
 const ENTRY_POINTS: [&str; 5] = ["main", "module", "browser", "exports", "imports"];
+/// The name of the field that makes npm link every file of a directory as a command.
+const LINKED_FOLDER: &str = "directories.bin";
 /// The prefixes of version ranges that packaging tools replace when they publish.
 const REWRITTEN: [&str; 5] = ["workspace:", "catalog:", "file:", "link:", "*"];
 
@@ -28,14 +31,24 @@ const REWRITTEN: [&str; 5] = ["workspace:", "catalog:", "file:", "link:", "*"];
 #[derive(Clone, Copy, Debug)]
 pub struct NpmPackaging;
 
+/// What the committed `package.json` declares, including its `publishConfig`.
+#[derive(Debug)]
+struct Committed {
+    name: String,
+    fields: BTreeSet<Field>,
+    /// The first version range that is given for each dependency.
+    ranges: BTreeMap<String, String>,
+    settings: CommittedSettings,
+}
+
 impl PackagingRules for NpmPackaging {
     fn loading(&self, file: &Contents, member: &PackageFile) -> Loading {
         let name = file_name(&member.path);
         // Some files are loaded without an import: npm runs `server.js` and links every file in `directories.bin`, and other tools look for
         // their settings in each dependency.
         let is_manifest = |own: &&PackageFile| own.path == MANIFEST;
-        let links_folder =
-            file.members.iter().find(is_manifest).is_some_and(|own| !manifest(own.content())["directories"]["bin"].is_null());
+        let is_link = |field: &Field| field.effect == Effect::EntryPoint && field.name == LINKED_FOLDER;
+        let links_folder = file.members.iter().find(is_manifest).is_some_and(|own| own.fields().iter().any(is_link));
         let is_setting = name == MANIFEST || name.starts_with('.') || name.contains("config.") || name.contains(".plugin.");
         match extension(name) {
             _ if links_folder || member.path == "server.js" => Loading::Unknown,
@@ -78,26 +91,17 @@ impl PackagingRules for NpmPackaging {
         }
     }
 
-    fn declares(&self, source: &Manifests, field: &Field) -> Declared {
-        let own = manifest(source.text(MANIFEST).as_bytes());
-        let declared = committed_fields(&own);
-        if declared.contains(field) {
-            return Declared::Yes;
-        }
-        // A dependency with a URL or an alias installs a different package than its name says, so it must be declared exactly.
-        if field.effect != Effect::Dependency || field.value.contains([':', '/']) {
-            return Declared::No;
-        }
-        match declared.iter().find(|known| known.effect == field.effect && known.name == field.name) {
-            Some(known) if REWRITTEN.iter().any(|start| known.value.starts_with(start)) => Declared::Yes,
-            Some(_) => Declared::Derivable,
-            None if is_platform_package(&field.name, own["name"].as_str().unwrap_or_default()) => Declared::Derivable,
-            None => Declared::No,
-        }
-    }
-
-    fn declares_verbatim(&self, source: &Manifests, field: &Field) -> bool {
-        committed_fields(&manifest(source.text(MANIFEST).as_bytes())).contains(field)
+    fn declarations(&self, source: &Manifests) -> Option<Box<dyn Declarations>> {
+        let text = source.text(MANIFEST).as_bytes();
+        let own = manifest(text);
+        let fields = [fields(&own), fields(&own["publishConfig"])].concat();
+        let dependencies = fields.iter().rev().filter(|field| field.effect == Effect::Dependency);
+        Some(Box::new(Committed {
+            name: own["name"].as_str().unwrap_or_default().to_owned(),
+            ranges: dependencies.map(|field| (field.name.clone(), field.value.clone())).collect(),
+            fields: fields.into_iter().collect(),
+            settings: CommittedSettings::of(text),
+        }))
     }
 
     fn entry_repeats_manifest(&self) -> bool {
@@ -111,8 +115,30 @@ impl PackagingRules for NpmPackaging {
     }
 }
 
-fn committed_fields(manifest: &Value) -> Vec<Field> {
-    [fields(manifest), fields(&manifest["publishConfig"])].concat()
+impl Declarations for Committed {
+    fn declares(&self, field: &Field) -> Declared {
+        if self.declares_verbatim(field) {
+            return Declared::Yes;
+        }
+        // A dependency with a URL or an alias installs a different package than its name says, so it must be declared exactly.
+        if field.effect != Effect::Dependency || field.value.contains([':', '/']) {
+            return Declared::No;
+        }
+        match self.ranges.get(&field.name) {
+            Some(range) if REWRITTEN.iter().any(|start| range.starts_with(start)) => Declared::Yes,
+            Some(_) => Declared::Derivable,
+            None if is_platform_package(&field.name, &self.name) => Declared::Derivable,
+            None => Declared::No,
+        }
+    }
+
+    fn declares_verbatim(&self, field: &Field) -> bool {
+        self.fields.contains(field)
+    }
+
+    fn differing_settings(&self, _: &Contents, manifest: &PackageFile) -> BTreeSet<String> {
+        if manifest.path == MANIFEST { self.settings.differing(manifest.content()) } else { BTreeSet::new() }
+    }
 }
 
 /// Returns whether a manifest names a dependency only as an optional peer. npm installs all others, including `optionalDependencies`.
@@ -238,7 +264,7 @@ fn fields(manifest: &Value) -> Vec<Field> {
     let dependencies = DEPENDENCIES.into_iter().flat_map(|key| table(Effect::Dependency, key, key));
     let entry_points = ENTRY_POINTS.map(|key| field(Effect::EntryPoint, key, &manifest[key]).filter(|_| !is_unset(key, &manifest[key])));
     let mut programs: Vec<_> = table(Effect::EntryPoint, "bin", bare);
-    programs.push(field(Effect::EntryPoint, "directories.bin", &manifest["directories"]["bin"]));
+    programs.push(field(Effect::EntryPoint, LINKED_FOLDER, &manifest["directories"]["bin"]));
     scripts.chain(dependencies).chain(entry_points).chain(programs).flatten().collect()
 }
 

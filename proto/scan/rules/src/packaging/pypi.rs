@@ -16,7 +16,7 @@ use quorate_proto::comparison::Executable;
 use quorate_proto::result::canonical_tool_name as normal_name;
 
 use crate::contents::file_kinds::{extension, file_name, installed_path, is_resource};
-use crate::contents::{Contents, Declared, Field, Loading, Manifests, PackageFile, PackagingRules, Role, words};
+use crate::contents::{Contents, Declarations, Field, Loading, Manifests, PackageFile, PackagingRules, Role, words};
 
 /// The top-level directories of a source distribution that are normally not installed as Python packages.
 const NOT_INSTALLED: [&str; 7] = ["benchmarks", "doc", "docs", "examples", "scripts", "test", "tests"];
@@ -118,12 +118,8 @@ impl PackagingRules for PythonPackaging {
             || (lists_requirements && matches!(extension(path), "txt" | "in"))
     }
 
-    fn declares(&self, source: &Manifests, field: &Field) -> Declared {
-        match field.effect {
-            Effect::Dependency => declared::dependency(source, field),
-            Effect::EntryPoint => declared::entry_point(source, field),
-            _ => settings::declares(source, field),
-        }
+    fn declarations(&self, source: &Manifests) -> Option<Box<dyn Declarations>> {
+        Some(Box::new(declared::Committed::of(source)))
     }
 
     fn optional_dependencies(&self, manifest: &PackageFile) -> Vec<String> {

@@ -81,7 +81,7 @@ impl Baseline {
             };
             baseline.members.insert(member.key.clone(), known);
             for field in member.fields() {
-                let declared = if is_generated { packaging.declares(&tree.manifests, field) } else { Declared::Yes };
+                let declared = if is_generated { tree.declares(field, packaging) } else { Declared::Yes };
                 baseline.fields.push((field.unstamped(&published.version), declared));
                 baseline.entry.extend((member.path == REGISTRY_ENTRY).then(|| field.unstamped(&published.version)));
             }

@@ -25,7 +25,7 @@ pub fn differs_from_commit(evidence: &Evidence<'_>, origins: &FileOrigins) -> bo
 pub fn may_be_downgraded(evidence: &Evidence<'_>, previous: &Contents) -> bool {
     let published = evidence.published;
     let had_field = |field: &Field| fields(previous).any(|known| known.unstamped(&previous.version) == field.unstamped(&published.version));
-    let is_undeclared = |field: &Field| evidence.packer.declares(&evidence.tree.manifests, field) == Declared::No;
+    let is_undeclared = |field: &Field| evidence.declares(field) == Declared::No;
     let is_risky = |field: &&Field| field.effect.runs_unasked() || (field.effect == Effect::Dependency && is_undeclared(field));
     let has_new_field = !fields(published).filter(is_risky).all(had_field);
 

@@ -3,12 +3,14 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeSet, HashMap, HashSet};
 
+use quorate_proto::Digest;
 use quorate_proto::track_record::{Departure, DepartureKind};
 
 use super::checks::FileChecks;
-use super::{FileOrigin, FileStatus, manifests};
+use super::{FileOrigin, FileStatus};
 use crate::contents::file_kinds::file_name;
 use crate::contents::{Contents, Field, PackageFile, Role, words};
+use crate::packaging::{self, Settings};
 use crate::syntax::{self, VersionChange};
 
 /// A release, with the origin of each of its files.
@@ -27,6 +29,8 @@ pub struct EarlierFiles<'a> {
     version: &'a str,
     by_path: HashMap<&'a str, &'a PackageFile>,
     by_key: HashMap<&'a str, &'a PackageFile>,
+    /// The settings of each manifest, by its path and its content.
+    settings: HashMap<(&'a str, Digest), Settings>,
 }
 
 /// A file that a reviewer may want to read.
@@ -64,10 +68,12 @@ pub enum ComparedWith<'a> {
 impl<'a> EarlierFiles<'a> {
     /// Indexes the files of an earlier release.
     pub fn of(contents: &'a Contents) -> Self {
+        let manifests = contents.members.iter().filter(|file| matches!(file.role, Role::Manifest(_)));
         Self {
             version: &contents.version,
             by_path: contents.members.iter().map(|file| (file.path.as_str(), file)).collect(),
             by_key: contents.members.iter().map(|file| (file.key.as_str(), file)).collect(),
+            settings: manifests.map(|file| ((file.path.as_str(), file.packed.digest), packaging::settings(file))).collect(),
         }
     }
 
@@ -162,7 +168,8 @@ impl<'a> CheckedRelease<'a> {
         if let (Role::Manifest(_), Role::Manifest(fields)) = (&file.role, &other.role) {
             let known: BTreeSet<_> = fields.iter().flat_map(|field| [field.clone(), field.unstamped(earlier.version)]).collect();
             let is_known = |field: &Field| known.contains(field) || known.contains(&field.unstamped(version));
-            let [own, before] = [file, other].map(manifests::settings);
+            let own = packaging::settings(file);
+            let before = &earlier.settings[&(other.path.as_str(), other.packed.digest)];
             let is_kept = |key: &String| {
                 own.get(key) == before.get(key)
                     || own.get(key) == before.get(key).map(|value| value.replace(earlier.version, version)).as_ref()

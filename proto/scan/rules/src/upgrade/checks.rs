@@ -8,7 +8,7 @@ use quorate_proto::result::{DifferenceList, Outcome, Source, SourceKind};
 use quorate_proto::source_comparison::{CodeStatus, ComparedFiles};
 use quorate_proto::track_record::Weight;
 
-use super::{FileOrigin, FileStatus, manifests};
+use super::{FileOrigin, FileStatus};
 use crate::actions::code::{ActionCode, ActionKind};
 use crate::contents::file_kinds::{extension, is_compiled, is_inert};
 use crate::contents::{Contents, Declared, Field, PackageFile, REGISTRY_ENTRY, Role};
@@ -203,16 +203,13 @@ fn lacks_rebuilt_code(outcome: &Outcome) -> bool {
 
 impl Checker<'_> {
     fn check(&self, place: usize, file: &PackageFile) -> FileCheck {
-        let Evidence { packer, tree, .. } = self.evidence;
-        let is_undeclared = |field: &&Field| file.path == REGISTRY_ENTRY || packer.declares(&tree.manifests, field) != Declared::Yes;
+        let Evidence { packer, tree, published, .. } = *self.evidence;
+        let is_undeclared = |field: &&Field| file.path == REGISTRY_ENTRY || self.evidence.declares(field) != Declared::Yes;
         let is_committed = self.is_committed(place, file);
         let is_rewritten_manifest = !is_committed && matches!(file.role, Role::Manifest(_));
         let undeclared: Vec<_> = file.fields().iter().filter(|_| is_rewritten_manifest).filter(is_undeclared).cloned().collect();
-        let differing_settings = if is_rewritten_manifest {
-            manifests::differing_settings(self.evidence.published, file, &tree.manifests)
-        } else {
-            BTreeSet::new()
-        };
+        let declarations = is_rewritten_manifest.then(|| tree.declarations(packer)).flatten();
+        let differing_settings = declarations.map(|parsed| parsed.differing_settings(published, file)).unwrap_or_default();
         let committed = tree.originals.get(&file.path).cloned().flatten();
 
         let origin = match &file.role {

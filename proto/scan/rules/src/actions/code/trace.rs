@@ -32,6 +32,8 @@ pub(super) struct Trace<'a> {
     directories: BTreeSet<String>,
     read: BTreeSet<&'a str>,
     missing: BTreeSet<String>,
+    /// For each `package.json` that has been parsed, by its blob ID: whether it has a script that generates code.
+    build_scripts: BTreeMap<&'a str, bool>,
     entry_points: Vec<String>,
     runs: BTreeMap<&'a str, &'a Entry>,
     generated: BTreeMap<&'a str, &'a Entry>,
@@ -49,6 +51,7 @@ impl<'a> Trace<'a> {
             directories: BTreeSet::new(),
             read: BTreeSet::new(),
             missing: BTreeSet::new(),
+            build_scripts: BTreeMap::new(),
             entry_points: Vec::new(),
             runs: BTreeMap::new(),
             generated: BTreeMap::new(),
@@ -295,8 +298,10 @@ impl<'a> Trace<'a> {
     fn has_build_script(&mut self, file: &Entry) -> bool {
         let directories = directories(&file.path).chain(directories(&self.action.file.path));
         let manifests: Vec<_> = directories.flat_map(|directory| self.tree.at(&child(directory, "package.json"))).collect();
-        let contents: Vec<_> = manifests.into_iter().map(|manifest| self.content(manifest)).collect();
-        contents.into_iter().any(|content| content.is_none_or(kinds::has_build_script))
+        let contents: Vec<_> = manifests.into_iter().map(|manifest| (manifest.id.as_str(), self.content(manifest))).collect();
+        contents.into_iter().any(|(id, content)| {
+            content.is_none_or(|content| *self.build_scripts.entry(id).or_insert_with(|| kinds::has_build_script(content)))
+        })
     }
 
     /// Returns whether the previous release generated code, and did not run `file` as plain source.

@@ -8,7 +8,7 @@ use quorate_proto::account::Effect;
 use serde::Deserialize;
 use toml::{Table, Value};
 
-use super::{MANIFEST, dependencies, texts};
+use super::{MANIFEST, dependencies, published_manifest, texts};
 use crate::contents::{Contents, Field};
 
 #[derive(Deserialize)]
@@ -34,8 +34,7 @@ struct Dependency {
 /// `is_same_range` says whether two version requirements differ only in spelling. The result is empty if cargo could not read the line or
 /// the manifest either, because it then builds nothing.
 pub fn only_indexed(line: &str, published: &Contents, is_same_range: fn(&str, &str) -> bool) -> Vec<Field> {
-    let manifest = published.members.iter().find(|member| member.path == MANIFEST);
-    let manifest = manifest.and_then(|member| toml::from_slice(member.content()).ok());
+    let manifest = published.members.iter().find(|member| member.path == MANIFEST).and_then(published_manifest);
     let both = serde_json::from_str(line).ok().zip(manifest);
     both.map(|(line, manifest)| mismatches(line, &manifest, is_same_range)).unwrap_or_default()
 }

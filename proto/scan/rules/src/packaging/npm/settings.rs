@@ -1,6 +1,6 @@
 //! Reads a `package.json` as a list of settings, to show that a published manifest does the same as the committed one.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{self, Write as _};
 
 use serde::Deserialize;
@@ -8,6 +8,7 @@ use serde::de::{Deserializer, MapAccess, Visitor};
 use serde_json::Value;
 
 use super::{DEPENDENCIES, ENTRY_POINTS, is_unset};
+use crate::packaging::{Settings, differing_keys};
 
 /// The keys that only describe the package or matter to its developers. Release tools add or rewrite many of them.
 const DESCRIPTIVE: [&str; 26] = [
@@ -41,6 +42,14 @@ const DESCRIPTIVE: [&str; 26] = [
 /// Further keys whose removal changes what is installed or loaded.
 const ACTED_ON: [&str; 4] = ["bin", "config", "peerDependenciesMeta", "type"];
 
+/// The settings of a committed `package.json`.
+#[derive(Debug)]
+pub(super) struct CommittedSettings {
+    own: Settings,
+    /// The settings under `publishConfig`, with which some packaging tools replace those at the top level.
+    replacements: Settings,
+}
+
 /// A JSON value that keeps the order of its keys, because Node.js takes the first matching condition of `exports`.
 #[derive(Deserialize)]
 #[serde(untagged)]
@@ -56,20 +65,31 @@ struct Entries(Vec<(String, Ordered)>);
 /// Returns the settings of a manifest by their keys.
 ///
 /// A dependency is listed by its name alone, and scripts are left out, because the manifest's fields cover their values.
-pub(crate) fn of(text: &[u8]) -> BTreeMap<String, String> {
+pub(crate) fn of(text: &[u8]) -> Settings {
     Entries::parse(text).settings()
 }
 
-/// Returns the settings under `publishConfig`, with which some packaging tools replace those at the top level.
-pub(crate) fn of_publish_config(text: &[u8]) -> BTreeMap<String, String> {
-    match Entries::parse(text).0.into_iter().rfind(|(key, _)| key == "publishConfig") {
-        Some((_, Ordered::Object(entries))) => entries.settings(),
-        _ => BTreeMap::new(),
+impl CommittedSettings {
+    pub(super) fn of(text: &[u8]) -> Self {
+        let entries = Entries::parse(text);
+        let replacements = match entries.0.iter().rfind(|(key, _)| key == "publishConfig") {
+            Some((_, Ordered::Object(entries))) => entries.settings(),
+            _ => Settings::new(),
+        };
+        Self { own: entries.settings(), replacements }
+    }
+
+    /// Returns the keys of the settings that the `published` manifest adds, changes or removes.
+    pub(super) fn differing(&self, published: &[u8]) -> BTreeSet<String> {
+        let published = of(published);
+        let mut keys = differing_keys(&published, &self.own);
+        keys.retain(|key| published.get(key).map_or(!may_be_removed(key), |value| self.replacements.get(key) != Some(value)));
+        keys
     }
 }
 
 /// Returns whether release tools may remove a setting. They strip the settings of development tools, which neither npm nor Node.js reads.
-pub(crate) fn may_be_removed(key: &str) -> bool {
+fn may_be_removed(key: &str) -> bool {
     let top = key.split('.').next().unwrap_or(key);
     ![&DEPENDENCIES[..], &ENTRY_POINTS, &ACTED_ON].iter().any(|keys| keys.contains(&top))
 }
@@ -79,7 +99,7 @@ impl Entries {
         serde_json::from_slice(text.strip_prefix(b"\xef\xbb\xbf").unwrap_or(text)).unwrap_or_default()
     }
 
-    fn settings(&self) -> BTreeMap<String, String> {
+    fn settings(&self) -> Settings {
         let mut settings = BTreeMap::new();
         // Of several entries with the same key, JSON parsers keep the last.
         let last_entries: BTreeMap<_, _> = self.0.iter().map(|(key, value)| (key.as_str(), value)).collect();

@@ -9,6 +9,7 @@ use super::normal_name;
 const OPERATORS: [&str; 5] = ["==", "!=", "~=", "<", ">"];
 
 /// A parsed requirement.
+#[derive(Debug)]
 pub(super) struct Requirement {
     /// The normalized project name.
     pub(super) name: String,

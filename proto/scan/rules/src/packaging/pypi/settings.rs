@@ -8,10 +8,10 @@ use quorate_proto::account::Effect;
 use toml::{Table, Value};
 
 use super::requirement::is_name_character;
-use super::setup_cfg;
-use crate::contents::{Declared, Field, Manifests};
+use super::setup_cfg::{self, ConfigOption};
+use crate::contents::Field;
 
-/// Maximum number of settings that are compared one by one, because each comparison parses the committed file.
+/// Maximum number of settings that are compared one by one, because each becomes a field that the other rules search.
 const SETTINGS_MAX: usize = 4096;
 /// Maximum length of a key, in bytes. Each value repeats its key, so a longer key is replaced by its digest.
 const KEY_BYTES_MAX: usize = 256;
@@ -26,8 +26,6 @@ const VERSION_KEYS: [&str; 6] = [
 ];
 /// Settings that build backends add to the published file, and that cause no code to run.
 const ADDED_BY_BACKENDS: [&str; 2] = ["tool = {}", "tool.poetry-dynamic-versioning.enable = false"];
-/// The paths that maturin adjusts when it moves `pyproject.toml` to the top of a source distribution.
-const ADJUSTED_BY_MATURIN: [&str; 2] = ["tool.maturin.manifest-path = ", "tool.maturin.python-source = "];
 /// The arrays in which the order has no meaning.
 const UNORDERED: [&str; 4] = ["build-system.requires", "project.classifiers", "project.dependencies", "project.dynamic"];
 
@@ -35,29 +33,12 @@ const UNORDERED: [&str; 4] = ["build-system.requires", "project.classifiers", "p
 ///
 /// If the file cannot be parsed or has too many settings, returns a single field with the file's digest, which always counts as undeclared.
 pub(super) fn fields(path: &str, text: &str) -> Vec<Field> {
-    let settings = if path == "setup.cfg" { Some(of_setup_cfg(text)) } else { of_pyproject(text) };
+    let settings =
+        if path == "setup.cfg" { Some(of_setup_cfg(&setup_cfg::parse(text))) } else { pyproject(text).as_ref().map(of_pyproject) };
     let Some(settings) = settings.filter(|settings| settings.len() <= SETTINGS_MAX) else {
         return vec![Field::new(Effect::ChangedCode, &format!("content {}", Digest::of(text.as_bytes()).to_hex()), "")];
     };
     settings.iter().filter(|setting| !is_added_by_backend(setting)).map(|setting| Field::new(Effect::ChangedCode, setting, "")).collect()
-}
-
-/// Whether the committed manifest has a setting with the same key and value.
-pub(super) fn declares(source: &Manifests, field: &Field) -> Declared {
-    let is_of_setup_cfg = field.name.starts_with('[');
-    let committed = if is_of_setup_cfg {
-        of_setup_cfg(source.text("setup.cfg"))
-    } else {
-        of_pyproject(source.text("pyproject.toml")).unwrap_or_default()
-    };
-    let uses_maturin = || committed.iter().any(|setting| setting == "build-system.build-backend = \"maturin\"");
-    if committed.contains(&field.name) {
-        Declared::Yes
-    } else if ADJUSTED_BY_MATURIN.iter().any(|key| field.name.starts_with(key)) && uses_maturin() {
-        Declared::Derivable
-    } else {
-        Declared::No
-    }
 }
 
 fn is_added_by_backend(setting: &str) -> bool {
@@ -67,10 +48,10 @@ fn is_added_by_backend(setting: &str) -> bool {
 }
 
 /// Flattens a `setup.cfg` into strings of the form `[section] key = line`, one for each line of each value.
-fn of_setup_cfg(text: &str) -> Vec<String> {
+pub(super) fn of_setup_cfg(options: &[ConfigOption<'_>]) -> Vec<String> {
     let mut settings = Vec::new();
     // Limit the number of options and the length of their names, because every setting gets its own copy of the section and the key.
-    for option in setup_cfg::parse(text).into_iter().take(SETTINGS_MAX + 1) {
+    for option in options.iter().take(SETTINGS_MAX + 1) {
         let key = format!("[{}] {}", bounded(option.section), bounded(&option.key));
         let lines = option.lines.iter().filter(|line| !line.is_empty() || option.lines.len() == 1);
         settings.extend(lines.map(|line| format!("{key} = {line}")));
@@ -78,14 +59,18 @@ fn of_setup_cfg(text: &str) -> Vec<String> {
     settings
 }
 
-/// Flattens a `pyproject.toml` into strings of the form `a.b = value`, one for each scalar value. Returns `None` if the text is not TOML.
-fn of_pyproject(text: &str) -> Option<Vec<String>> {
-    let table: Table = toml::from_str(&text.replace("\r\n", "\n")).ok()?;
+/// Parses a `pyproject.toml`. Line endings are converted first, so that they do not change a string of several lines.
+pub(super) fn pyproject(text: &str) -> Option<Table> {
+    toml::from_str(&text.replace("\r\n", "\n")).ok()
+}
+
+/// Flattens a `pyproject.toml` into strings of the form `a.b = value`, one for each scalar value.
+pub(super) fn of_pyproject(table: &Table) -> Vec<String> {
     let mut settings = Vec::new();
-    for (key, value) in &table {
+    for (key, value) in table {
         flatten(&quoted(key), value, &mut settings);
     }
-    Some(settings)
+    settings
 }
 
 fn flatten(key: &str, value: &Value, settings: &mut Vec<String>) {

@@ -10,6 +10,13 @@ use crate::syntax::python::{items, last_name, read_module};
 /// Methods whose argument becomes an item of a collection.
 const ADDING_METHODS: [&str; 3] = ["add", "append", "insert"];
 
+/// The arguments of `setup()` that can cause code to run.
+#[derive(Default)]
+pub(super) struct SetupCall {
+    pub(super) requirements: Arguments,
+    pub(super) entry_points: Arguments,
+}
+
 /// The values that a `setup.py` passes to `setup()` for selected keyword arguments, such as `install_requires`.
 #[derive(Default)]
 pub(super) struct Arguments {
@@ -28,18 +35,26 @@ pub(super) struct Candidate {
     pub(super) is_item: bool,
 }
 
-impl Arguments {
-    /// Reads the values that `script` passes to `setup()` for these keywords. The result is empty if the script does not parse.
-    pub(super) fn read(script: &str, keywords: &[&str]) -> Self {
-        if script.trim().is_empty() {
+impl SetupCall {
+    /// Reads the values that the script `text` passes to `setup()`. The result is empty if the script does not parse.
+    pub(super) fn read(text: &str) -> Self {
+        if text.trim().is_empty() {
             return Self::default();
         }
-        read_module(script, |module| Self::of(module, keywords)).unwrap_or_default()
+        let read = |module: &[Stmt]| {
+            let mut script = Script::default();
+            script.visit_body(module);
+            Self {
+                requirements: Arguments::of(module, &script, &["install_requires", "extras_require"]),
+                entry_points: Arguments::of(module, &script, &["entry_points"]),
+            }
+        };
+        read_module(text, read).unwrap_or_default()
     }
+}
 
-    fn of(module: &[Stmt], keywords: &[&str]) -> Self {
-        let mut script = Script::default();
-        script.visit_body(module);
+impl Arguments {
+    fn of(module: &[Stmt], script: &Script<'_>, keywords: &[&str]) -> Self {
         let mut arguments = Self { is_computed: script.setup_calls.is_empty(), ..Self::default() };
         for call in &script.setup_calls {
             arguments.is_computed |= !call.arguments.args.is_empty();

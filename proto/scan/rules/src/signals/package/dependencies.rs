@@ -59,7 +59,7 @@ impl<'a> ReleaseComparison<'a> {
     /// Such a package is always new when it is added. It is held as a first release itself, so its parent needs no signal.
     fn is_further_platform(&self, dependency: &Field) -> bool {
         let is_sibling = |name: &str| names_a_platform(name) && family(name) == family(&dependency.name);
-        let is_in_repository = self.evidence.packer.declares(&self.evidence.tree.manifests, dependency) == Declared::Yes
+        let is_in_repository = self.evidence.declares(dependency) == Declared::Yes
             || self.changes.is_some_and(|changes| changes.newly_names(file_name(&dependency.name)));
         names_a_platform(&dependency.name)
             && dependency.value == self.evidence.published.version

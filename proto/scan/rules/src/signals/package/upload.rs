@@ -137,7 +137,7 @@ impl<'a> ReleaseComparison<'a> {
     /// dependency that the package's release tools usually write.
     pub(super) fn is_declared(&self, member: &PackageFile, field: &Field) -> bool {
         let open = self.origins.open.iter().find(|open| open.change.member == member.packed.name && open.is_about(field));
-        let is_of_source = self.evidence.packer.declares(&self.evidence.tree.manifests, field) != Declared::No;
+        let is_of_source = self.evidence.declares(field) != Declared::No;
         self.is_backed(is_of_source || open.is_some_and(|open| open.is_generated && field.effect == Effect::Dependency))
     }
 
