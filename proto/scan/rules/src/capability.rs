@@ -83,6 +83,8 @@ const ASIDE_NAMES: [&str; 7] = ["_test.", ".test.", ".spec.", "conftest.", ".d.t
 const LINE_BYTES_MAX: usize = 200;
 
 impl Capability {
+    pub(crate) const ALL: [Self; 3] = [Network, Processes, Evaluation];
+
     /// Returns the subject of a risk signal about this capability, such as `a.py uses the network`.
     pub fn used_in(self, path: &str) -> String {
         format!("{path} {}", self.meaning())

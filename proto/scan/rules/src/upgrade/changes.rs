@@ -11,6 +11,7 @@ use super::{FileOrigin, FileStatus};
 use crate::contents::file_kinds::file_name;
 use crate::contents::{Contents, Field, PackageFile, Role, words};
 use crate::packaging::{self, Settings};
+use crate::signals::subject;
 use crate::syntax::{self, VersionChange};
 
 /// A release, with the origin of each of its files.
@@ -184,12 +185,7 @@ impl<'a> CheckedRelease<'a> {
 
 /// Returns whether a reviewer must read `file` to judge `signal`. `script_words` are the words of the package's install scripts.
 fn is_about(signal: &Departure, file: &PackageFile, script_words: &HashSet<&str>) -> bool {
-    use DepartureKind::{DependencyScript, InstallScript, RegistryEntry, UnexplainedMember, YoungDependency};
-    let subject = signal.subject.as_deref().unwrap_or_default();
-    let is_named = subject.strip_prefix(&file.path).is_some_and(|rest| rest.is_empty() || rest.starts_with(' '));
-    let is_about_fields = matches!(signal.kind, InstallScript | YoungDependency | DependencyScript | RegistryEntry | UnexplainedMember);
-    let has_field = is_about_fields && file.fields().iter().any(|field| subject.split(' ').next() == Some(&field.name));
-    is_named || has_field || (signal.kind == InstallScript && script_words.contains(file_name(&file.path)))
+    subject::is_about(signal, file) || (signal.kind == DepartureKind::InstallScript && script_words.contains(file_name(&file.path)))
 }
 
 impl FileChange<'_> {

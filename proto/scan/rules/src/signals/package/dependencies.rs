@@ -7,6 +7,7 @@ use super::{Backing, PackageHistory, ReleaseComparison, weight};
 use crate::contents::file_kinds::{file_name, names_a_platform};
 use crate::contents::{Declared, Field, PackageFile};
 use crate::releases::{NameAge, ONE_UPLOAD, YOUNG};
+use crate::signals::subject::dependency_script;
 
 /// What the registry says about a new dependency.
 #[derive(Clone, Debug)]
@@ -47,7 +48,7 @@ impl<'a> ReleaseComparison<'a> {
             };
             found.extend(is_young.then(|| Departure::new(weight, DepartureKind::YoungDependency).about(&dependency.name)));
             for script in facts.iter().flat_map(|facts| &facts.install_scripts) {
-                let subject = format!("{} ({script})", dependency.name);
+                let subject = dependency_script(&dependency.name, script);
                 found.push(Departure::new(Weight::Notable, DepartureKind::DependencyScript).about(&subject));
             }
         }

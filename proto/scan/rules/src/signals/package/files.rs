@@ -10,7 +10,7 @@ use quorate_proto::account::Effect;
 use quorate_proto::track_record::{Departure, DepartureKind, Weight};
 
 use super::{ReleaseComparison, weight};
-use crate::contents::file_kinds::{extension, file_name, is_machine_code, names_a_platform};
+use crate::contents::file_kinds::{extension, is_machine_code, names_a_platform};
 use crate::contents::vocabulary::words;
 use crate::contents::{Contents, PackageFile, REGISTRY_ENTRY};
 use crate::origins::UnexplainedChange;
@@ -19,6 +19,7 @@ use crate::origins::unreferenced;
 use crate::releases::baseline::Baseline;
 use crate::releases::counterparts::Counterparts;
 use crate::releases::source_changes::SourceChanges;
+use crate::signals::subject::field_in;
 
 /// The extensions of files that programs import. Removing such a file can change what the package does.
 pub(crate) const MODULES: [&str; 6] = ["py", "js", "cjs", "mjs", "json", "rs"];
@@ -129,7 +130,7 @@ impl<'a> ReleaseComparison<'a> {
         let is_usual = self.nearest.adds(effect) && (self.nearest.has_field_named(effect, name) || (has_cause && !changes.is_empty()));
         let kind = if is_indexed { DepartureKind::RegistryEntry } else { DepartureKind::UnexplainedMember };
         let is_committed = !is_indexed && has_cause && changes.has_changed_build() && self.evidence.tree.is_versioned;
-        let subject = if is_indexed { name.to_owned() } else { format!("{name} in {}", file_name(&open.change.member)) };
+        let subject = if is_indexed { name.to_owned() } else { field_in(name, &open.change.member) };
         (!is_usual && !effect.runs_unasked()).then(|| Departure::new(weight(is_committed), kind).about(&subject))
     }
 

@@ -14,6 +14,7 @@ use crate::origins::generated::{Generated, Known};
 use crate::releases::counterparts::Counterpart;
 use crate::releases::habits::Habits;
 use crate::releases::source_changes::SourceChanges;
+use crate::signals::subject::changed_script;
 
 impl<'a> ReleaseComparison<'a> {
     pub(super) fn of_upload(&self) -> Vec<Departure> {
@@ -80,7 +81,7 @@ impl<'a> ReleaseComparison<'a> {
         for (member, field) in self.fields().filter(|(_, field)| field.effect.runs_unasked()) {
             if !self.nearest.has_field(field, &self.evidence.published.version) {
                 let is_changed = self.nearest.has_field_named(field.effect, &field.name);
-                let subject = if is_changed { format!("{} with another command", field.name) } else { field.name.clone() };
+                let subject = if is_changed { changed_script(&field.name) } else { field.name.clone() };
                 found.push(hook(field.effect, &subject, self.is_declared(member, field)));
             }
         }
