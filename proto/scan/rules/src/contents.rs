@@ -280,6 +280,11 @@ impl Contents {
         Self { file: file.to_owned(), version: version.to_owned(), has_top_folder, members }
     }
 
+    /// Returns the fields of all manifests in the package.
+    pub(crate) fn fields(&self) -> impl Iterator<Item = &Field> {
+        self.members.iter().flat_map(PackageFile::fields)
+    }
+
     /// Returns whether any file in the package is compiled code.
     pub fn has_compiled(&self) -> bool {
         self.members.iter().any(|member| is_compiled(&member.path, member.content()))
@@ -340,6 +345,21 @@ impl PackageFile {
     /// Returns whether the file is code, as opposed to inert data, packaging metadata or a manifest.
     pub fn is_code(&self) -> bool {
         matches!(self.role, Role::Plain | Role::Hook(_)) && !self.is_data()
+    }
+
+    /// Returns whether the file runs at installation or at interpreter start-up because of its name, as `build.rs` does.
+    pub(crate) fn is_automatic_hook(&self) -> bool {
+        matches!(self.role, Role::Hook(effect) if effect.runs_unasked())
+    }
+
+    /// Returns whether the file or one of its fields runs at installation or at interpreter start-up.
+    pub(crate) fn runs_unasked(&self) -> bool {
+        self.is_automatic_hook() || self.fields().iter().any(|field| field.effect.runs_unasked())
+    }
+
+    /// Returns whether the file has no bytes. A file whose content was not kept in memory is not empty.
+    pub(crate) fn is_empty(&self) -> bool {
+        self.packed.content.as_ref().is_some_and(|content| content.is_empty())
     }
 
     /// Returns whether the file is inert data, such as documentation or an image, that nothing runs.

@@ -253,8 +253,7 @@ impl Evidence<'_> {
 
     /// Returns whether `member` is an empty file that the commit lacks, such as `py.typed`.
     fn is_marker(&self, member: &PackageFile) -> bool {
-        let is_empty = member.packed.content.as_ref().is_some_and(|content| content.is_empty());
-        is_empty && !self.tree.originals.contains_key(&member.path) && !self.tree.has_in_place(member)
+        member.is_empty() && !self.tree.originals.contains_key(&member.path) && !self.tree.has_in_place(member)
     }
 
     fn origin(&self, member: &PackageFile, made: Option<&PackageFile>, written: &BTreeSet<&Field>) -> Origin {

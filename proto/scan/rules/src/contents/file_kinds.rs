@@ -107,6 +107,24 @@ pub fn file_name(path: &str) -> &str {
     path.rsplit('/').next().unwrap_or_default()
 }
 
+/// Returns the directory that contains `path`. The root is the empty path.
+pub(crate) fn parent(path: &str) -> &str {
+    path.rsplit_once('/').map_or("", |(directory, _)| directory)
+}
+
+/// Joins the components of a path, and resolves `.` and `..`. Returns `None` if the path leaves the root.
+pub(crate) fn resolved<'p>(components: impl Iterator<Item = &'p str>) -> Option<String> {
+    let mut parts = Vec::new();
+    for part in components {
+        match part {
+            "" | "." => {}
+            ".." => parts.truncate(parts.len().checked_sub(1)?),
+            _ => parts.push(part),
+        }
+    }
+    Some(parts.join("/"))
+}
+
 /// Returns the extension of a path, or an empty string if it has none.
 pub fn extension(path: &str) -> &str {
     file_name(path).rsplit_once('.').map_or("", |(_, extension)| extension)

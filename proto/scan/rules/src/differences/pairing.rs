@@ -2,7 +2,7 @@
 
 use std::collections::{HashMap, HashSet};
 
-use crate::contents::file_kinds::extension;
+use crate::contents::file_kinds::{extension, parent};
 use crate::contents::{Contents, PackageFile};
 
 /// The maximum number of files with the same directory and extension that are searched for a similar name.
@@ -42,5 +42,5 @@ impl<'a> Counterparts<'a> {
 }
 
 fn kind(member: &PackageFile) -> (&str, &str) {
-    (member.key.rsplit_once('/').map_or("", |(folder, _)| folder), extension(&member.key))
+    (parent(&member.key), extension(&member.key))
 }

@@ -75,15 +75,11 @@ struct Layout<'a> {
 
 impl<'a> Layout<'a> {
     fn of(published: &'a Contents, packaging: &'a dyn PackagingRules) -> Self {
-        let runs_unasked = |member: &PackageFile| {
-            matches!(member.role, Role::Hook(effect) if effect.runs_unasked())
-                || member.fields().iter().any(|field| field.effect.runs_unasked())
-        };
         Self {
             published,
             packaging,
             python_packages: published.members.iter().filter_map(|member| member.path.strip_suffix("/__init__.py")).collect(),
-            has_install_script: published.members.iter().any(runs_unasked),
+            has_install_script: published.members.iter().any(PackageFile::runs_unasked),
         }
     }
 

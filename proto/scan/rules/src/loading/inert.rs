@@ -83,8 +83,7 @@ impl Contents {
 /// telling a dependency its own location.
 fn may_run_any_file(member: &PackageFile) -> bool {
     let content = member.content();
-    let runs_at_installation = matches!(member.role, Role::Hook(effect) if effect.runs_unasked());
-    if runs_at_installation || member.fields().iter().any(|field| field.effect.runs_unasked()) {
+    if member.runs_unasked() {
         return true;
     }
     let Some(language) = Language::of(&member.path, content) else {

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use quorate_proto::account::Effect;
 
 use crate::capability::runs_other_code;
-use crate::contents::file_kinds::{extension, installed_path, is_compilable};
+use crate::contents::file_kinds::{extension, installed_path, is_compilable, parent, resolved};
 use crate::contents::{Contents, PackageFile};
 use crate::syntax::{Language, References};
 
@@ -52,15 +52,7 @@ impl Target {
     /// Resolves `path` relative to the directory `base`. A pattern or a trailing slash names a whole directory.
     fn of(base: &str, path: &str) -> Option<Self> {
         let (fixed, is_pattern) = path.split_once('*').map_or((path, path.ends_with('/')), |(start, _)| (start, true));
-        let mut parts = Vec::new();
-        for part in base.split('/').chain(fixed.split('/')) {
-            match part {
-                "" | "." => {}
-                ".." => parts.truncate(parts.len().checked_sub(1)?),
-                part => parts.push(part),
-            }
-        }
-        let name = parts.join("/");
+        let name = resolved(base.split('/').chain(fixed.split('/')))?;
         if is_pattern && fixed.contains('/') && !is_only_dots(fixed) {
             return Some(Self::Prefix(if fixed.ends_with('/') { format!("{name}/") } else { name }));
         }
@@ -71,7 +63,7 @@ impl Target {
 /// Returns the files that `member` may load.
 fn targets(member: &PackageFile) -> Vec<Target> {
     let path = installed_path(&member.path);
-    let directory = path.rsplit_once('/').map_or("", |(directory, _)| directory);
+    let directory = parent(path);
     let bases = match extension(path) {
         "py" => vec![directory, "", "src"],
         "rs" => vec![directory, module(path)],
@@ -93,7 +85,7 @@ impl<'a> Names<'a> {
             }
         }
         // Node.js takes the package's own directory for its main module.
-        let fields = published.members.iter().flat_map(PackageFile::fields);
+        let fields = published.fields();
         for main in fields.filter(|field| field.effect == Effect::EntryPoint && field.name == "main") {
             let places = names.get(main.value.as_str()).cloned().unwrap_or_default();
             names.entry("").or_default().extend(places);

@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use memchr::memmem;
 
 use crate::capability::runs_other_code;
-use crate::contents::file_kinds::{extension, file_name, is_of_developers, module_name};
+use crate::contents::file_kinds::{extension, file_name, is_of_developers, module_name, parent};
 use crate::contents::{Contents, Loading, PackageFile, PackagingRules, Role};
 use crate::syntax::{Language, References};
 
@@ -142,7 +142,7 @@ impl<'a> Referrer<'a> {
     /// Returns whether this file can load `member`.
     pub(crate) fn reaches(&self, member: &PackageFile, loading: Loading) -> bool {
         let path = member.path.to_ascii_lowercase();
-        let folder = path.rsplit_once('/').map_or("", |(folder, _)| folder);
+        let folder = parent(&path);
         let top = path.split('/').next().unwrap_or_default();
         let is_named = match loading {
             Loading::ByName => self.may_import(member) || self.names_module(&path, folder),
@@ -189,7 +189,7 @@ impl<'a> Referrer<'a> {
             let mut scripts = fields.iter().filter(|field| field.effect.runs_unasked()).map(|field| field.value.to_ascii_lowercase());
             return scripts.any(|script| script.contains('*') && script.contains(name));
         }
-        let is_beside = self.member.path.to_ascii_lowercase().rsplit_once('/').map_or("", |(own, _)| own) == folder;
+        let is_beside = parent(&self.member.path.to_ascii_lowercase()) == folder;
         let has_pattern = places(&self.text, name).any(|(_, after)| after.starts_with("/*"));
         has_pattern || (self.lists_folders && ((is_beside && self.knows_own_folder) || has_word(&self.text, name)))
     }

@@ -201,7 +201,7 @@ impl Evidence<'_> {
     fn has_finished_build(&self) -> bool {
         let Some(rebuilt) = self.rebuilt else { return false };
         let has = |file: &Contents, path: &str| file.members.iter().any(|member| member.path == path);
-        let mut entry_points = rebuilt.members.iter().flat_map(PackageFile::fields).filter(|field| field.effect == Effect::EntryPoint);
+        let mut entry_points = rebuilt.fields().filter(|field| field.effect == Effect::EntryPoint);
         !entry_points.any(|field| has(self.published, &field.value) && !has(rebuilt, &field.value))
     }
 

@@ -98,8 +98,7 @@ impl Evidence<'_> {
         if self.published.has_top_folder || !matches!(extension(&member.path), "py" | "pyc" | "pyd" | "so") {
             return false;
         }
-        let fields = || self.published.members.iter().flat_map(PackageFile::fields);
-        let is_dependency = |name: &String| fields().any(|field| field.effect == Effect::Dependency && field.name == *name);
+        let is_dependency = |name: &String| self.published.fields().any(|field| field.effect == Effect::Dependency && field.name == *name);
         let is_new = |name: &String| self.alike().all(|earlier| earlier.paths().all(|path| !project_names(path).contains(name)));
         project_names(&member.path).iter().any(|name| is_dependency(name) && is_new(name))
     }

@@ -4,6 +4,7 @@
 
 mod declared;
 mod extras;
+mod metadata;
 mod notes;
 mod requirement;
 mod settings;
@@ -17,6 +18,7 @@ use quorate_proto::result::canonical_tool_name as normal_name;
 
 use crate::contents::file_kinds::{extension, file_name, installed_path, is_resource};
 use crate::contents::{Contents, Declarations, Field, Loading, Manifests, PackageFile, PackagingRules, Role, words};
+use metadata::Metadata;
 
 /// The top-level directories of a source distribution that are normally not installed as Python packages.
 const NOT_INSTALLED: [&str; 7] = ["benchmarks", "doc", "docs", "examples", "scripts", "test", "tests"];
@@ -87,13 +89,14 @@ impl PackagingRules for PythonPackaging {
     }
 
     fn role(&self, path: &str, member: &ArchiveMember) -> Role {
-        let text = || String::from_utf8_lossy(member.content.as_deref().unwrap_or_default());
+        let content = member.content.as_deref().unwrap_or_default();
+        let text = || String::from_utf8_lossy(content);
         let mut folders = path.rsplit('/').skip(1);
         let is_metadata = folders.any(|folder| matches!(extension(folder), "dist-info" | "egg-info") || folder == "EGG-INFO");
         let installed = installed_path(path);
         let module = installed.split(['/', '.']).next().unwrap_or_default();
         match file_name(path) {
-            "METADATA" | "PKG-INFO" if is_metadata || path == "PKG-INFO" => Role::Manifest(requirements(&text(), address)),
+            "METADATA" | "PKG-INFO" if is_metadata || path == "PKG-INFO" => Role::Manifest(requirements(&Metadata::of(content), address)),
             "entry_points.txt" if is_metadata => Role::Manifest(entry_points(&text())),
             _ if is_metadata && (member.executable == Executable::Data || extension(path) == "json") => Role::Metadata,
             "RECORD" | "WHEEL" if is_metadata => Role::Metadata,
@@ -109,7 +112,7 @@ impl PackagingRules for PythonPackaging {
         if member.fields().iter().all(|field| field.effect != Effect::Dependency) {
             return member.fields().to_vec();
         }
-        requirements(&String::from_utf8_lossy(member.content()), versions)
+        requirements(&Metadata::of(member.content()), versions)
     }
 
     fn is_source_manifest(&self, path: &str) -> bool {
@@ -123,7 +126,7 @@ impl PackagingRules for PythonPackaging {
     }
 
     fn optional_dependencies(&self, manifest: &PackageFile) -> Vec<String> {
-        extras::optional_dependencies(&String::from_utf8_lossy(manifest.content())).into_iter().collect()
+        extras::optional_dependencies(&Metadata::of(manifest.content())).into_iter().collect()
     }
 }
 
@@ -134,25 +137,16 @@ pub fn version_specifiers(published: &Contents, name: &str) -> Option<String> {
         versions.trim_end_matches([' ', ')']).to_owned()
     };
     let manifests = published.members.iter().filter(|member| member.fields().iter().any(|field| field.effect == Effect::Dependency));
-    let mut all = manifests.flat_map(|member| requirements(&String::from_utf8_lossy(member.content()), specifiers));
+    let mut all = manifests.flat_map(|member| requirements(&Metadata::of(member.content()), specifiers));
     all.find(|field| field.name == name).map(|field| field.value)
 }
 
 /// Returns a field for each `Requires-Dist` header in a `METADATA` or `PKG-INFO` file.
 ///
 /// `value_of` extracts the field's value from the text of the requirement.
-fn requirements(metadata: &str, value_of: fn(&str) -> String) -> Vec<Field> {
-    let unfolded = unfolded(metadata);
-    let requirement = |line: &str| {
-        let (_, value) = line.split_once(':').filter(|(key, _)| key.trim().eq_ignore_ascii_case("requires-dist"))?;
-        Some(Field::new(Effect::Dependency, &normal_name(words(value).next()?), &value_of(value)))
-    };
-    unfolded.lines().take_while(|line| !line.is_empty()).filter_map(requirement).collect()
-}
-
-/// Joins the continuation lines in a `METADATA` or `PKG-INFO` file, so that each header is on one line.
-fn unfolded(metadata: &str) -> String {
-    metadata.replace("\r\n", "\n").replace('\r', "\n").replace("\n ", " ").replace("\n\t", " ")
+fn requirements(metadata: &Metadata, value_of: fn(&str) -> String) -> Vec<Field> {
+    let requirement = |value: &str| Some(Field::new(Effect::Dependency, &normal_name(words(value).next()?), &value_of(value)));
+    metadata.values("requires-dist").filter_map(requirement).collect()
 }
 
 /// Returns the URL in `name @ URL`, which is downloaded instead of asking the package index. Empty if there is none.

@@ -8,7 +8,7 @@ use quorate_proto::account::Effect;
 
 use super::package::MODULES;
 use crate::contents::file_kinds::extension;
-use crate::contents::{Contents, Declared, Field, PackageFile, Role};
+use crate::contents::{Contents, Declared, Field};
 use crate::origins::{Evidence, FileOrigins};
 
 /// Returns whether a package has code or a manifest field that its commit alone does not explain.
@@ -24,22 +24,18 @@ pub fn differs_from_commit(evidence: &Evidence<'_>, origins: &FileOrigins) -> bo
 /// it is young and the commit does not declare it.
 pub fn may_be_downgraded(evidence: &Evidence<'_>, previous: &Contents) -> bool {
     let published = evidence.published;
-    let had_field = |field: &Field| fields(previous).any(|known| known.unstamped(&previous.version) == field.unstamped(&published.version));
+    let had_field =
+        |field: &Field| previous.fields().any(|known| known.unstamped(&previous.version) == field.unstamped(&published.version));
     let is_undeclared = |field: &Field| evidence.declares(field) == Declared::No;
     let is_risky = |field: &&Field| field.effect.runs_unasked() || (field.effect == Effect::Dependency && is_undeclared(field));
-    let has_new_field = !fields(published).filter(is_risky).all(had_field);
+    let has_new_field = !published.fields().filter(is_risky).all(had_field);
 
-    let is_hook = |file: &&PackageFile| matches!(file.role, Role::Hook(effect) if effect.runs_unasked());
     let known = keys(previous);
-    let has_new_hook = published.members.iter().filter(is_hook).any(|hook| !known.contains(hook.key.as_str()));
+    let has_new_hook = published.members.iter().any(|file| file.is_automatic_hook() && !known.contains(file.key.as_str()));
 
     let has_lost_module =
         known.difference(&keys(published)).any(|key| MODULES.contains(&extension(key)) && evidence.tree.has_own_path(key));
     has_new_field || has_new_hook || has_lost_module
-}
-
-fn fields(package: &Contents) -> impl Iterator<Item = &Field> {
-    package.members.iter().flat_map(PackageFile::fields)
 }
 
 fn keys(package: &Contents) -> HashSet<&str> {

@@ -109,7 +109,7 @@ impl<'a> CheckedRelease<'a> {
     /// An attacker can upload a payload twice, so that the base has it too. Unexplained files are therefore always listed. Unchecked
     /// files and the subjects of risk signals are also listed if they have changed since `older`, a release before the base.
     pub fn changes(self, base: Option<&EarlierFiles<'a>>, older: Option<&EarlierFiles<'a>>) -> Vec<FileChange<'a>> {
-        let scripts = self.published.members.iter().flat_map(PackageFile::fields).filter(|field| field.effect.runs_unasked());
+        let scripts = self.published.fields().filter(|field| field.effect.runs_unasked());
         let script_words: HashSet<_> = scripts.flat_map(|script| words(&script.value)).collect();
         let has_signal = |file: &PackageFile| self.signals.iter().any(|signal| is_about(signal, file, &script_words));
         let mut changes: Vec<_> =

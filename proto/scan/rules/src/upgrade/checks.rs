@@ -239,7 +239,7 @@ impl Checker<'_> {
             None if tree.has_content(file) || is_in_other_commit => FileOrigin::OtherCommit,
             None => FileOrigin::NoCommit,
             Some(_) if self.origins.stray.contains(&place) => FileOrigin::Unreferenced,
-            Some(_) if is_empty(file) || (tree.has_content(file) && !self.origins.unproven.contains(&place)) => FileOrigin::Copy,
+            Some(_) if file.is_empty() || (tree.has_content(file) && !self.origins.unproven.contains(&place)) => FileOrigin::Copy,
             Some(_) if is_in_other_commit => FileOrigin::OtherCommit,
             Some(_) if tree.originals.contains_key(&file.path) => FileOrigin::Edited,
             Some(_) => FileOrigin::Generated,
@@ -247,11 +247,7 @@ impl Checker<'_> {
     }
 }
 
-fn is_empty(file: &PackageFile) -> bool {
-    file.packed.content.as_ref().is_some_and(|content| content.is_empty())
-}
-
 /// Returns whether `file` is empty, and nothing can import it in place of a module. An example is `py.typed`.
 fn is_marker(file: &PackageFile) -> bool {
-    is_empty(file) && ["typed", "keep", "gitkeep"].contains(&extension(&file.path))
+    file.is_empty() && ["typed", "keep", "gitkeep"].contains(&extension(&file.path))
 }

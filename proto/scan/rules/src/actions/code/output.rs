@@ -6,9 +6,8 @@ use quorate_proto::action::VersionTag;
 use serde_json::{Value, json};
 
 use super::kinds;
-use super::tree::parent;
 use super::{ActionCode, Blobs};
-use crate::contents::file_kinds::{extension, file_name};
+use crate::contents::file_kinds::{extension, file_name, parent};
 use crate::git::{Entry, EntryKind};
 
 /// The most changed files that are read in order to compare their versions.

@@ -5,9 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use quorate_lockfile::actions::{MANIFEST_NAMES, Runs};
 
 use super::kinds::{self, MODULES};
-use super::tree::{Tree, child, directories, joined, parent};
+use super::tree::{Tree, child, directories, joined};
 use super::{ActionCode, ActionKind, Blobs, CommittedAction, Doubt};
-use crate::contents::file_kinds::file_name;
+use crate::contents::file_kinds::{file_name, parent};
 use crate::contents::words;
 use crate::git::{Entry, EntryKind};
 use crate::syntax::Language;

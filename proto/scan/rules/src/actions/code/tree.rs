@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::contents::file_kinds::file_name;
+use crate::contents::file_kinds::{file_name, parent, resolved};
 use crate::git::Entry;
 
 /// What Node.js appends to a path in order to find a module.
@@ -52,11 +52,6 @@ impl<'a> Tree<'a> {
     }
 }
 
-/// Returns the directory that contains `path`. The root is the empty path.
-pub(super) fn parent(path: &str) -> &str {
-    path.rsplit_once('/').map_or("", |(directory, _)| directory)
-}
-
 /// Lists the directories that contain `path`, from the nearest to the root.
 pub(super) fn directories(path: &str) -> impl Iterator<Item = &str> {
     std::iter::successors(Some(parent(path)), |directory| (!directory.is_empty()).then(|| parent(directory)))
@@ -71,13 +66,5 @@ pub(super) fn joined(directory: &str, relative: &str) -> Option<String> {
     if relative.starts_with(['/', '\\']) {
         return None;
     }
-    let mut parts = Vec::new();
-    for part in directory.split('/').chain(relative.split(['/', '\\'])) {
-        match part {
-            "" | "." => {}
-            ".." => parts.truncate(parts.len().checked_sub(1)?),
-            _ => parts.push(part),
-        }
-    }
-    Some(parts.join("/"))
+    resolved(directory.split('/').chain(relative.split(['/', '\\'])))
 }

@@ -4,23 +4,20 @@
 
 use std::collections::BTreeSet;
 
+use super::metadata::Metadata;
 use super::requirement::is_name_character;
-use super::{normal_name, requirements, unfolded};
+use super::{normal_name, requirements};
 
 /// The deepest nesting of parentheses in a marker that is parsed.
 const DEPTH_MAX: usize = 16;
 
 /// Returns the names of the dependencies in a `METADATA` or `PKG-INFO` file that an installation without extras leaves out.
-pub(super) fn optional_dependencies(metadata: &str) -> BTreeSet<String> {
+pub(super) fn optional_dependencies(metadata: &Metadata) -> BTreeSet<String> {
     let all = requirements(metadata, marker);
     let installed: BTreeSet<_> = all.iter().filter(|field| !needs_an_extra(&field.value)).map(|field| &field.name).collect();
     // A package can turn on its own extras, by depending on itself or by naming default extras.
-    let turns_on_extras = |line: &str| match line.split_once(':') {
-        Some((key, name)) if key.trim().eq_ignore_ascii_case("name") => installed.contains(&normal_name(name.trim())),
-        Some((key, _)) => key.trim().eq_ignore_ascii_case("default-extra"),
-        None => false,
-    };
-    if unfolded(metadata).lines().take_while(|line| !line.is_empty()).any(turns_on_extras) {
+    let depends_on_itself = metadata.values("name").any(|name| installed.contains(&normal_name(name.trim())));
+    if depends_on_itself || metadata.values("default-extra").next().is_some() {
         return BTreeSet::new();
     }
     all.iter().map(|field| &field.name).filter(|name| !installed.contains(name)).cloned().collect()
@@ -118,7 +115,7 @@ mod tests {
             ("fast; extra == 'speed'\nRequires-Dist: Demo[speed]", false),
             ("fast; extra == 'speed'\nDefault-Extra: speed", false),
         ] {
-            let optional = optional_dependencies(&format!("Name: demo\nRequires-Dist: {requirement}\n"));
+            let optional = optional_dependencies(&Metadata::of(format!("Name: demo\nRequires-Dist: {requirement}\n").as_bytes()));
             assert_eq!(optional.contains("fast"), is_optional, "{requirement}");
         }
     }

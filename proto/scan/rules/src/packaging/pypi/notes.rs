@@ -6,6 +6,7 @@ use std::collections::HashMap;
 
 use serde_json::{Map, Value};
 
+use super::metadata::Metadata;
 use crate::contents::file_kinds::file_name;
 use crate::contents::{Contents, PackageFile, Role};
 
@@ -37,10 +38,10 @@ pub(super) fn differing<'a>(published: &'a Contents, rebuilt: &Contents) -> Vec<
 /// Returns whether two files have the same header lines, in any order. Only the lines that `counts` accepts are compared.
 fn agree(own: &PackageFile, other: &PackageFile, counts: fn(&str) -> bool) -> bool {
     let lines = |member: &PackageFile| {
-        let text = super::unfolded(&String::from_utf8_lossy(member.content()));
+        let metadata = Metadata::of(member.content());
         // Parsers stop at the first line that is not a header, so later headers have no effect and are not collected.
         let is_header = |line: &&str| line.split_once(':').is_some_and(|(key, _)| key.bytes().all(|byte| byte.is_ascii_graphic()));
-        let mut lines: Vec<_> = text.lines().take_while(is_header).filter(|line| counts(line)).map(str::to_owned).collect();
+        let mut lines: Vec<_> = metadata.lines().take_while(is_header).filter(|line| counts(line)).map(str::to_owned).collect();
         lines.sort();
         lines
     };

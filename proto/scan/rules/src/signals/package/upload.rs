@@ -49,9 +49,8 @@ impl<'a> ReleaseComparison<'a> {
     fn changed_install_files(&self) -> Vec<Departure> {
         let published = self.evidence.published;
         let is_known_script = |field: &&Field| field.effect.runs_unasked() && self.nearest.has_field(field, &published.version);
-        let commands: Vec<_> = self.fields().map(|(_, field)| field).filter(is_known_script).map(|field| field.value.as_str()).collect();
-        let is_known_hook =
-            |member: &PackageFile| matches!(member.role, Role::Hook(effect) if effect.runs_unasked()) && self.nearest.has_path(member);
+        let commands: Vec<_> = published.fields().filter(is_known_script).map(|field| field.value.as_str()).collect();
+        let is_known_hook = |member: &PackageFile| member.is_automatic_hook() && self.nearest.has_path(member);
         let hooks: Vec<_> = (0..published.members.len()).filter(|place| is_known_hook(&published.members[*place])).collect();
         if (commands.is_empty() && hooks.is_empty()) || !self.has_changed_code() {
             return Vec::new();
