@@ -44,7 +44,7 @@ pub struct Details {
     /// The severity of a suspect file.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub severity: Option<Severity>,
-    /// The kinds of source that the voters used.
+    /// The kinds of source that the voters used, including the voters that dissent.
     pub sources: BTreeSet<SourceKind>,
     /// The sum of a Go module, if a quorum of operators has signed the same one.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -85,7 +85,7 @@ impl Conclusion {
         let is_accused = verdict.is_accused() || (verdict.vouches.is_empty() && voting().any(differs));
         let is_too_different = verdict.is_too_different() || verdict.is_downgraded();
         let caveat = Caveat::gravest(disposition, is_accused, is_too_different, verdict.flags.contains(&Flag::OffBranch));
-        let sources = verdict.source_kinds(voting());
+        let sources = voting().filter_map(|result| Some(result.source.as_ref()?.kind)).collect();
         // The threshold from before a join is enough only for results from before it.
         let is_deciding = |one: &&&VerifiedStatement| match verdict.decided_before {
             Some(join) => verdict.logged.get(&one.digest()).is_some_and(|index| *index < join),

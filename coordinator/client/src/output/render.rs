@@ -6,6 +6,7 @@ use quorate_proto::track_record::Weight;
 use quorate_report::advice::{self, Decision};
 pub(crate) use quorate_report::text::word;
 use quorate_report::text::{Paint, Tone, count, plain, sentence, short, visible};
+use quorate_tally::conclusion::Details;
 use quorate_tally::{Ballot, Consequence, Disposition, Flag, Proposal, State, Vote};
 use quorate_verify::assess::{Assessment, PublishedFile, Subject};
 use quorate_verify::claim::{LogCheck, Opinion, VerdictCheck};
@@ -123,6 +124,13 @@ fn why(assessment: &Assessment) -> String {
     }
 }
 
+/// Names the kinds of source that the verdict rests on. Unlike the JSON member `sources`, this leaves out what only a dissenter claims.
+fn headline_source(assessment: &Assessment) -> String {
+    let digests = assessment.verdict.votes.iter().flat_map(|vote| &vote.results);
+    let results = digests.filter_map(|digest| Some(assessment.evidence.statement(digest)?.result()));
+    Details { sources: assessment.verdict.source_kinds(results), ..Details::default() }.source()
+}
+
 /// Renders the first lines: the decision, the state, the votes, the advisories, the file and its source.
 fn head(assessment: &Assessment, paint: Paint) -> String {
     let verdict = &assessment.verdict;
@@ -140,7 +148,7 @@ fn head(assessment: &Assessment, paint: Paint) -> String {
     }
     line(&mut text, "artifact", &about(assessment));
     if assessment.voters() > 0 {
-        line(&mut text, "source", &assessment.conclusion.details.source());
+        line(&mut text, "source", &headline_source(assessment));
     }
     if let Some(caution) = assessment.conclusion.details.caution().filter(|_| assessment.disposition != Disposition::Violated) {
         line(&mut text, "caveat", caution);
