@@ -16,7 +16,6 @@ use serde::Serialize;
 use crate::assessor::{Assessor, ResultView};
 use crate::ballot::{Ballot, Vote};
 use crate::count::Case;
-use crate::engine::Engine;
 use crate::groups::Side;
 use crate::in_force::InForce;
 use crate::policy::{Policy, Rules};
@@ -24,6 +23,7 @@ use crate::quorum::Quorum;
 use crate::review::{Item, Obstacle, departure_items, items, other_repository};
 use crate::state::State;
 use crate::verdict::Verdict;
+use crate::version::TallyVersion;
 
 /// A package vouch, from the policy or from a declaration.
 #[derive(Clone, Copy, Debug)]
@@ -157,7 +157,7 @@ impl Proposal {
         if verdict.state == State::Compromised || (verdict.state.is_verified() && !is_held) {
             return None;
         }
-        let in_force = InForce::of(Engine::NEWEST, policy, &verdict.artifact, declarations);
+        let in_force = InForce::of(TallyVersion::NEWEST, policy, &verdict.artifact, declarations);
         let rules = policy.rules_for(&verdict.artifact.slot.package);
         let is_vouched = |item: &Item| in_force.package_vouches(Some(now)).any(|terms| terms.covers(item));
         let (mut support, mut open) = (Vec::new(), Vec::new());
@@ -205,7 +205,9 @@ impl Proposal {
         let mut sides: BTreeMap<BTreeSet<Item>, Side> = BTreeMap::new();
         for statement in statements {
             let is_its_vote = |vote: &Vote| vote.departure.is_some() && vote.results.contains(&statement.digest());
-            if let Some((seat, items)) = verdict.votes.iter().position(is_its_vote).zip(departure_items(Engine::NEWEST, statement.into())) {
+            if let Some((seat, items)) =
+                verdict.votes.iter().position(is_its_vote).zip(departure_items(TallyVersion::NEWEST, statement.into()))
+            {
                 sides.entry(items).or_insert_with(|| Side::empty(policy.seats())).add(seat);
             }
         }
@@ -251,7 +253,7 @@ impl Proposal {
 }
 
 /// Lists everything that keeps a result from being a match, and the items of its departures.
-fn with_departures(engine: Engine, rules: &Rules, result: ResultView<'_>) -> Result<BTreeSet<Item>, Obstacle> {
+fn with_departures(engine: TallyVersion, rules: &Rules, result: ResultView<'_>) -> Result<BTreeSet<Item>, Obstacle> {
     let mut all = departure_items(engine, result).ok_or(Obstacle::Departure)?;
     match result.account.map(Account::plain_conclusion) {
         Some(Conclusion::NoObjection) if result.outcome.reproduces() => {}
@@ -270,7 +272,7 @@ fn unexcused<'s>(
 ) -> Result<BTreeSet<Item>, Obstacle> {
     let mut open = BTreeSet::new();
     for statement in results.filter(|one| one.result().account.as_ref().is_some_and(|account| account.departure().is_some())) {
-        open.extend(with_departures(Engine::NEWEST, rules, statement.into())?);
+        open.extend(with_departures(TallyVersion::NEWEST, rules, statement.into())?);
     }
     open.retain(|item| !is_vouched(item));
     Ok(open)

@@ -14,12 +14,12 @@ use serde::{Deserialize, Serialize};
 
 use crate::conclusion::Conclusion;
 use crate::cooldown::kinds_of;
-use crate::engine::Engine;
 use crate::groups::Side;
 use crate::in_force::InForce;
 use crate::policy::{Disposition, Policy};
 use crate::quorum::Quorum;
 use crate::state::State;
+use crate::version::TallyVersion;
 
 /// What the source comparisons of a policy's operators say about one published file.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -98,7 +98,7 @@ pub fn tally_comparisons_as_of<'c>(
     declarations: &'c [Arc<VerifiedDeclaration>],
     as_of: Option<Timestamp>,
 ) -> ComparisonVerdict {
-    let in_force = InForce::of(Engine::NEWEST, policy, artifact, declarations);
+    let in_force = InForce::of(TallyVersion::NEWEST, policy, artifact, declarations);
     let counted = comparisons.into_iter().filter(|one| one.artifact() == artifact && !in_force.excludes_comparison(one));
     let mut seats = Seats::of(Quorum::of(policy, policy.rules_for(&artifact.slot.package)), counted);
     let records = seats.all().filter_map(|one| one.findings().account.track_record.as_ref());

@@ -12,7 +12,6 @@ use crate::attribute::Attribute;
 use crate::ballot::{Ballot, Vote};
 use crate::circumstances::Circumstances;
 use crate::clearing::Terms;
-use crate::engine::Engine;
 use crate::finding::accusation;
 use crate::flags::{flags, open};
 use crate::grading::Grades;
@@ -25,6 +24,7 @@ use crate::selection::Selection;
 use crate::severity::Severity;
 use crate::state::State;
 use crate::verdict::{Flag, GroupCount, Spread, Verdict};
+use crate::version::TallyVersion;
 
 /// How many other digests a verdict lists: the smallest ones.
 const OTHER_DIGESTS_MAX: usize = 8;
@@ -51,10 +51,10 @@ pub fn tally_as_of<'s>(
     circumstances: Circumstances<'_>,
 ) -> Verdict {
     let statements: Vec<_> = statements.into_iter().collect();
-    Engine::for_verdict(policy, artifact, &statements, circumstances).tally(policy, artifact, statements, circumstances)
+    TallyVersion::for_verdict(policy, artifact, &statements, circumstances).tally(policy, artifact, statements, circumstances)
 }
 
-impl Engine {
+impl TallyVersion {
     /// Computes the verdict by the rules of this version, whatever the newest rules give. For verdicts that name it.
     pub fn tally<'s>(
         self,
@@ -137,7 +137,7 @@ impl<'c> Case<'c, '_> {
         let mut verdict = count.verdict(self, count.deciding().state());
         verdict.logged = self.logged(&early);
         verdict.finding = self.finding(&votes, verdict.state);
-        verdict.accused = self.in_force.engine >= Engine::V12 && votes.iter().any(|vote| self.is_accused_by(vote));
+        verdict.accused = self.in_force.engine >= TallyVersion::V12 && votes.iter().any(|vote| self.is_accused_by(vote));
         // Commitments without a result count as withheld only after their promised time.
         let open: Vec<_> = open(self.in_force, self.selection, self.circumstances.commitments).collect();
         verdict.flags = flags(self.in_force.engine, self.artifact, self.selection, &votes);

@@ -15,7 +15,6 @@ use serde::Serialize;
 use crate::ballot::Ballot;
 use crate::circumstances::Circumstances;
 use crate::count::{Case, Count};
-use crate::engine::Engine;
 use crate::grade::Grade;
 use crate::grading::{Grades, counts};
 use crate::in_force::InForce;
@@ -24,6 +23,7 @@ use crate::policy::Policy;
 use crate::selection::Selection;
 use crate::state::State;
 use crate::verdict::Verdict;
+use crate::version::TallyVersion;
 
 /// A verdict with its explanation.
 #[derive(Clone, Debug, Serialize)]
@@ -143,7 +143,7 @@ pub struct StateStep {
 /// Explains the verdict that [`tally_as_of`](crate::tally_as_of) gives on the same arguments.
 pub fn explain(policy: &Policy, artifact: &ArtifactId, statements: &[VerifiedStatement], circumstances: Circumstances<'_>) -> Explanation {
     let all: Vec<_> = statements.iter().collect();
-    let engine = Engine::for_verdict(policy, artifact, &all, circumstances);
+    let engine = TallyVersion::for_verdict(policy, artifact, &all, circumstances);
     let in_force = InForce::of(engine, policy, artifact, circumstances.declarations);
     let selection = Selection::of(&in_force, artifact, statements);
     let grades = Grades::of(&in_force, artifact, &selection, circumstances);
@@ -160,7 +160,7 @@ pub fn explain(policy: &Policy, artifact: &ArtifactId, statements: &[VerifiedSta
     Explanation {
         rules: rules.pattern.as_ref().map(|pattern| pattern.as_str().to_owned()),
         entries: entries(&in_force, artifact, &verdict),
-        states: State::ORDER.into_iter().filter(|state| *state != State::Unverified || engine >= Engine::V12).map(step).collect(),
+        states: State::ORDER.into_iter().filter(|state| *state != State::Unverified || engine >= TallyVersion::V12).map(step).collect(),
         marks: case.marks(statements),
         results,
         verdict,

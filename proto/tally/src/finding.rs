@@ -16,8 +16,8 @@ use serde::{Deserialize, Serialize};
 use crate::assessor::{Assessor, ResultView};
 use crate::ballot::{Ballot, Vote, other_file};
 use crate::count::Case;
-use crate::engine::Engine;
 use crate::state::State;
+use crate::version::TallyVersion;
 
 /// Longest headline of a verdict, in characters. Publishers choose the names in it, and a verdict must fit into a log entry.
 const HEADLINE_CHARS_MAX: usize = 400;
@@ -101,7 +101,7 @@ impl Assessor<'_> {
     pub(crate) fn headline(&self, result: ResultView<'_>) -> Option<String> {
         let version = result.artifact.slot.package.version().unwrap_or_default();
         self.worded_headline(result, |account| {
-            if self.in_force.engine >= Engine::V13 {
+            if self.in_force.engine >= TallyVersion::V13 {
                 account.headline_with(version, result.outcome, result.source)
             } else {
                 account.headline(version)

@@ -10,14 +10,14 @@ use quorate_proto::{ArtifactId, Digest};
 
 use crate::assessor::ResultView;
 use crate::ballot::{Ballot, Vote};
-use crate::engine::Engine;
 use crate::grading::counted;
 use crate::in_force::InForce;
 use crate::selection::Selection;
 use crate::verdict::Flag;
+use crate::version::TallyVersion;
 
 /// Computes the flags that follow from the results about `artifact`.
-pub(crate) fn flags(engine: Engine, artifact: &ArtifactId, selection: &Selection<'_>, votes: &[Vote]) -> BTreeSet<Flag> {
+pub(crate) fn flags(engine: TallyVersion, artifact: &ArtifactId, selection: &Selection<'_>, votes: &[Vote]) -> BTreeSet<Flag> {
     let mut flags = BTreeSet::new();
     if votes.iter().any(|vote| vote.ballot == Ballot::Equivocated) {
         flags.insert(Flag::Equivocation);
@@ -42,7 +42,7 @@ pub(crate) fn flags(engine: Engine, artifact: &ArtifactId, selection: &Selection
 }
 
 /// Whether a result raises [`Flag::OffBranch`]. A track record has this as a departure, which takes a quorum and raises no alert.
-pub(crate) fn is_off_branch(engine: Engine, result: ResultView<'_>) -> bool {
+pub(crate) fn is_off_branch(engine: TallyVersion, result: ResultView<'_>) -> bool {
     engine.account(result).is_some_and(|account| account.off_branch) && engine.track_record(result).is_none()
 }
 
@@ -53,7 +53,7 @@ pub(crate) fn open<'c>(
     commitments: &'c [Arc<VerifiedCommitment>],
 ) -> impl Iterator<Item = &'c VerifiedCommitment> {
     let reveals = |statement: &VerifiedStatement| Some((statement.node(), statement.result().reveals.as_ref()?.sequence));
-    let is_v7 = in_force.engine >= Engine::V7;
+    let is_v7 = in_force.engine >= TallyVersion::V7;
     let results = || selection.all().chain(selection.excluded().filter(|_| is_v7));
     let revealed: BTreeSet<_> = if commitments.is_empty() { BTreeSet::new() } else { results().filter_map(reveals).collect() };
     counted(in_force, commitments)

@@ -8,12 +8,12 @@ use quorate_proto::verified::VerifiedStatement;
 use quorate_proto::{ArtifactId, Digest, NodeId, OperatorId};
 
 use crate::circumstances::Circumstances;
-use crate::engine::Engine;
 use crate::grade::{Confirmation, Grade};
 use crate::groups::Side;
 use crate::in_force::InForce;
 use crate::quorum::Quorum;
 use crate::selection::Selection;
+use crate::version::TallyVersion;
 
 /// How many checks a verdict names, divided among its confirmed results. Several per result are useful: a reader with another policy
 /// may enrol only some of the checking operators.
@@ -45,7 +45,7 @@ impl Grades {
         let quorum = Quorum::of(policy, policy.rules_for(&artifact.slot.package));
         // A revocation takes back what a node said about files, and not that it saw others commit. Otherwise one stolen key would
         // lower the grades of everybody who had relied on this node.
-        let excluded = selection.first_excluded().filter(|_| in_force.engine >= Engine::V7);
+        let excluded = selection.first_excluded().filter(|_| in_force.engine >= TallyVersion::V7);
         let seen = Seen::by(latest().chain(excluded));
         // If an equivocating node has two commitments at one position, the one with the larger digest counts.
         let mut commitments: Vec<_> = counted(in_force, circumstances.commitments).collect();
@@ -53,7 +53,7 @@ impl Grades {
         let commitments: BTreeMap<_, _> = commitments.into_iter().map(|entry| (place(entry), entry)).collect();
         let confirmed = confirmed(in_force, circumstances.confirmations);
         let graded = latest().map(|result| {
-            let opened = opened(&commitments, result).filter(|_| in_force.engine >= Engine::V12 || !binds_conclusion(result));
+            let opened = opened(&commitments, result).filter(|_| in_force.engine >= TallyVersion::V12 || !binds_conclusion(result));
             let blind = opened.is_some_and(|commitment| seen.is_by_a_quorum(commitment, result, quorum));
             // An operator cannot confirm its own build.
             let checks = by_others(&confirmed, result);

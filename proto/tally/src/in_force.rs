@@ -13,8 +13,8 @@ use quorate_proto::verified::VerifiedStatement;
 use quorate_proto::{ArtifactId, ArtifactSlot, Digest, FileName, NodeId, OperatorId, Purl, SignerId, Timestamp};
 
 use crate::clearing::Terms;
-use crate::engine::Engine;
 use crate::policy::Policy;
+use crate::version::TallyVersion;
 
 /// How many declarations with the same effect a verdict names: those with the smallest digests. One is enough for the effect, and
 /// the limit keeps verdicts short if somebody signs very many.
@@ -23,7 +23,7 @@ pub(crate) const NAMED_MAX: usize = 4;
 /// The advisories, vouches, revocations and retractions in force for one artifact.
 pub(crate) struct InForce<'c> {
     /// The version of the rules.
-    pub(crate) engine: Engine,
+    pub(crate) engine: TallyVersion,
     pub(crate) policy: &'c Policy,
     artifact: &'c ArtifactId,
     /// The slot whose results count as well.
@@ -41,12 +41,17 @@ pub(crate) struct InForce<'c> {
 
 impl<'c> InForce<'c> {
     /// Selects the declarations that count. Their order and duplicates have no effect.
-    pub(crate) fn of(engine: Engine, policy: &'c Policy, artifact: &'c ArtifactId, declarations: &'c [Arc<VerifiedDeclaration>]) -> Self {
+    pub(crate) fn of(
+        engine: TallyVersion,
+        policy: &'c Policy,
+        artifact: &'c ArtifactId,
+        declarations: &'c [Arc<VerifiedDeclaration>],
+    ) -> Self {
         let counted = declarations.iter().map(Arc::as_ref).filter(|one| policy.hears_about(one.declaration(), &artifact.slot.package));
         let declarations = counted.map(|one| (one.digest(), one)).collect();
         let none = (Vec::new(), Vec::new(), BTreeMap::new(), BTreeMap::new());
         let (advisories, vouches, revocations, retractions) = none;
-        let former = artifact.slot.former().filter(|_| engine >= Engine::V8);
+        let former = artifact.slot.former().filter(|_| engine >= TallyVersion::V8);
         let package_vouches = policy.package_vouches(&artifact.slot.package).collect();
         let mut in_force =
             Self { engine, policy, artifact, former, declarations, advisories, vouches, package_vouches, revocations, retractions };
@@ -72,7 +77,7 @@ impl<'c> InForce<'c> {
                 _ if self.retractions.contains_key(&(*digest, one.signer())) => {}
                 Declaration::Advisory(advisory) if advisory.names(self.artifact) => self.advisories.push((*digest, advisory)),
                 Declaration::Vouch(vouch) if vouch.digest == self.artifact.digest => self.vouches.push((*digest, vouch)),
-                Declaration::PackageVouch(vouch) if self.engine >= Engine::V12 && vouch.names(&self.artifact.slot.package) => {
+                Declaration::PackageVouch(vouch) if self.engine >= TallyVersion::V12 && vouch.names(&self.artifact.slot.package) => {
                     self.package_vouches.push(Terms {
                         id: &vouch.id,
                         by: Some(*digest),

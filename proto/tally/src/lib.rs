@@ -67,6 +67,7 @@ pub mod share;
 mod state;
 pub mod summary;
 pub mod verdict;
+mod version;
 
 pub use attribute::Attribute;
 pub use ballot::{Ballot, Vote};
@@ -91,7 +92,8 @@ pub use severity::Severity;
 pub use state::State;
 pub use summary::{VerdictSummary, Verifier};
 pub use verdict::{Flag, Verdict};
+pub use version::TallyVersion;
 
-/// The newest version of these rules. Any change that could change a verdict needs a new [`Engine`]: monitors compute verdicts of
+/// The newest version of these rules. Any change that could change a verdict needs a new [`TallyVersion`]: monitors compute verdicts of
 /// every version that they know again, and report each difference.
-pub const ENGINE: &str = Engine::NEWEST.name();
+pub const ENGINE: &str = TallyVersion::NEWEST.name();

@@ -17,13 +17,13 @@ use quorate_proto::{ArtifactId, Timestamp};
 use crate::assessor::{Assessor, ResultView};
 use crate::ballot::Ballot;
 use crate::conclusion::{Caveat, Conclusion, Details};
-use crate::engine::Engine;
 use crate::finding::{grace_from_upload, has_grace_time, printable};
 use crate::flags::is_off_branch;
 use crate::in_force::InForce;
 use crate::policy::{Disposition, Policy};
 use crate::severity::Severity;
 use crate::state::State;
+use crate::version::TallyVersion;
 
 /// The maximum number of differing files that the explanation of a state lists by name.
 const FILES_NAMED_MAX: usize = 3;
@@ -54,7 +54,7 @@ pub struct LocalFinding<'a> {
 pub fn conclude(finding: LocalFinding<'_>, policy: &Policy, vouches: &[Arc<VerifiedDeclaration>], now: Timestamp) -> Conclusion {
     // The other rules of the user's policy are about the operators of a network, so the default rules apply here.
     let policy = Policy::without_operators().with_vouches_of(policy);
-    let in_force = InForce::of(Engine::NEWEST, &policy, finding.artifact, vouches);
+    let in_force = InForce::of(TallyVersion::NEWEST, &policy, finding.artifact, vouches);
     let assessor = Assessor { rules: policy.rules_for(&finding.artifact.slot.package), in_force: &in_force, as_of: Some(now) };
     let result = finding.as_result(now);
 
@@ -73,7 +73,7 @@ pub fn conclude(finding: LocalFinding<'_>, policy: &Policy, vouches: &[Arc<Verif
     let is_too_different = assessor.conclusion(result) == Some(account::Conclusion::TooDifferent) || departure == Some(Weight::Downgraded);
     let published = finding.registry.published_at;
     let details = Details {
-        caveat: Caveat::gravest(disposition, is_accused, is_too_different, is_off_branch(Engine::NEWEST, result)),
+        caveat: Caveat::gravest(disposition, is_accused, is_too_different, is_off_branch(TallyVersion::NEWEST, result)),
         severity: Severity::of_finding(finding.outcome, Some(finding.account)).filter(|_| state == State::Suspect),
         sources: BTreeSet::new(),
         sum: finding.account.sum,

@@ -13,8 +13,8 @@ use quorate_proto::{ArtifactSlot, Digest, PackageType};
 use serde::Serialize;
 
 use crate::assessor::ResultView;
-use crate::engine::Engine;
 use crate::policy::Rules;
+use crate::version::TallyVersion;
 
 /// The end of a name or an address that a node has shortened.
 const CUT: char = '…';
@@ -90,7 +90,7 @@ pub(crate) fn items(rules: &Rules, result: ResultView<'_>) -> Result<BTreeSet<It
 /// Lists the items whose vouches make a result's departures usual. `None` if it has none, or if only a vouch for the file can do that.
 ///
 /// A hook can call any member. So the list has all unexplained members, and not only those that the departures name.
-pub(crate) fn departure_items(engine: Engine, result: ResultView<'_>) -> Option<BTreeSet<Item>> {
+pub(crate) fn departure_items(engine: TallyVersion, result: ResultView<'_>) -> Option<BTreeSet<Item>> {
     use DepartureKind as Kind;
     let slot = &result.artifact.slot;
     let account = result.account?;

@@ -7,8 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use quorate_proto::verified::VerifiedStatement;
 use quorate_proto::{ArtifactId, ArtifactSlot, Digest, NodeId, OperatorId};
 
-use crate::engine::Engine;
 use crate::in_force::{InForce, NAMED_MAX};
+use crate::version::TallyVersion;
 
 /// How many results of a node count in a slot: the latest ones.
 const RESULTS_OF_A_NODE_MAX: usize = 8;
@@ -21,7 +21,7 @@ type Feeds<'s> = BTreeMap<OperatorId, BTreeMap<NodeId, BTreeMap<(u64, Digest), &
 
 /// The results about a slot that count.
 pub(crate) struct Selection<'s> {
-    engine: Engine,
+    engine: TallyVersion,
     feeds: Feeds<'s>,
     /// The declarations that exclude results, by operator.
     exclusions: BTreeMap<OperatorId, BTreeSet<Digest>>,
@@ -119,13 +119,14 @@ impl<'s> Selection<'s> {
     /// The latest result about `digest` of each node of an operator. If an equivocating node has two with the same number, the one
     /// with the larger digest, so that every reader picks the same one.
     ///
-    /// Since [`Engine::V11`], the result of a build that was [ordered](quorate_proto::result::RebuildResult::is_ordered) replaces no other.
+    /// Since [`TallyVersion::V11`], the result of a build that was [ordered](quorate_proto::result::RebuildResult::is_ordered)
+    /// replaces no other.
     pub(crate) fn latest(&self, operator: &OperatorId, digest: Digest) -> impl Iterator<Item = &'s VerifiedStatement> {
         let nodes = self.feeds.get(operator).into_iter().flat_map(BTreeMap::values);
         nodes.filter_map(move |results| {
             let mut about = results.values().copied().rev().filter(move |result| result.artifact().digest == digest);
             let latest = about.next()?;
-            let is_vote = self.engine < Engine::V11 || !latest.result().is_ordered();
+            let is_vote = self.engine < TallyVersion::V11 || !latest.result().is_ordered();
             Some(if is_vote { latest } else { about.find(|result| !result.result().is_ordered()).unwrap_or(latest) })
         })
     }

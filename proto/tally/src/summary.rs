@@ -10,9 +10,9 @@ use quorate_proto::statement::{DigestSet, Predicate, Statement, Subject};
 use quorate_proto::{Digest, Timestamp};
 use serde::{Deserialize, Serialize};
 
-use crate::engine::Engine;
 use crate::state::State;
 use crate::verdict::Verdict;
+use crate::version::TallyVersion;
 
 /// The field with the complete verdict. Its name is a URI, as in-toto requires for extensions.
 pub const VERDICT_FIELD: &str = "urn:quorate:verdict/v1";
@@ -120,7 +120,7 @@ impl Verdict {
 
     /// The levels in the log. Programs of commit af580ee refuse a logged verdict by rules that they know with any others.
     fn logged_levels(&self) -> &'static [&'static str] {
-        let claims_too_much = self.is_reproduced_for_one() && Engine::named(&self.engine) >= Some(Engine::V9);
+        let claims_too_much = self.is_reproduced_for_one() && TallyVersion::named(&self.engine) >= Some(TallyVersion::V9);
         if self.is_reproduced() && !claims_too_much { &["SLSA_BUILD_REPRODUCED"] } else { &[] }
     }
 
@@ -161,7 +161,7 @@ impl Predicate for VerdictSummary {
             return Err("the summary and the verdict name different policies".to_owned());
         }
         // Other tools read only the summary. If it could differ from the verdict, they would believe another answer than Quorate.
-        if Engine::named(&self.verdict.engine).is_some() && !self.follows() {
+        if TallyVersion::named(&self.verdict.engine).is_some() && !self.follows() {
             return Err("the summary contradicts the verdict in it".to_owned());
         }
         Ok(())
@@ -169,7 +169,7 @@ impl Predicate for VerdictSummary {
 }
 
 impl VerdictSummary {
-    /// Whether the summary follows from the verdict. Only possible for verdicts of a known [`Engine`].
+    /// Whether the summary follows from the verdict. Only possible for verdicts of a known [`TallyVersion`].
     fn follows(&self) -> bool {
         let Self { verdict, .. } = self;
         self.verifier.version.get("tally") == Some(&verdict.engine)

@@ -13,12 +13,12 @@ use serde::{Deserialize, Serialize};
 use crate::attribute::Attribute;
 use crate::ballot::{Ballot, Vote};
 use crate::departure::Departed;
-use crate::engine::Engine;
 use crate::finding::{Finding, printable};
 use crate::history::{History, Past, rules};
 use crate::outside::OutsideVote;
 use crate::severity::Severity;
 use crate::state::State;
+use crate::version::TallyVersion;
 
 /// A warning beside the state. It needs no quorum.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -157,7 +157,7 @@ pub struct Verdict {
     pub as_of: Option<Timestamp>,
     /// SHA-256 of the policy.
     pub policy: Digest,
-    /// Name and version of the tally's rules, see [`Engine`].
+    /// Name and version of the tally's rules, see [`TallyVersion`].
     pub engine: String,
 }
 
@@ -306,7 +306,7 @@ impl Verdict {
         parts.join(", ")
     }
 
-    /// Returns the kinds of source that the verdict rests on, given the results behind its votes.
+    /// Returns the kinds of source that a headline names, given the results behind its votes.
     ///
     /// An operator can claim any source. So dissenters are ignored, and a kind that a whole quorum has used hides the others.
     pub fn source_kinds<'r>(&self, results: impl IntoIterator<Item = &'r RebuildResult>) -> BTreeSet<SourceKind> {
@@ -440,7 +440,7 @@ impl Verdict {
         if self.state != State::Suspect {
             return Ok(self);
         }
-        let later = Self { engine: Engine::V12.name().to_owned(), ..self.clone() };
+        let later = Self { engine: TallyVersion::V12.name().to_owned(), ..self.clone() };
         let (own, all) = (count(&self)?, count(&later)?);
         let verdict = if own == all { self } else { later };
         Ok(Self { history: Some(all), ..verdict })
@@ -452,13 +452,13 @@ impl History {
     /// backwards; at most [`VERDICTS_MAX`](crate::history::VERDICTS_MAX) are taken. Verdicts on the same release are ignored, and so
     /// are verdicts under another policy or by later rules, up to version 11 of the rules.
     pub fn of(verdict: &Verdict, newest: impl IntoIterator<Item = Past>) -> Self {
-        if Engine::named(&verdict.engine) >= Some(Engine::V12) {
+        if TallyVersion::named(&verdict.engine) >= Some(TallyVersion::V12) {
             // A verdict stays in force when an operator joins, unless that changes it.
             let this = Past::of(verdict);
             return Self::beside(&this, newest.into_iter().map(|past| Past { rules: this.rules, ..past }), &[]);
         }
         // New verdicts name the earliest rules that give them, so earlier rules stand beside later ones.
-        let earlier = Engine::named(&verdict.engine).into_iter().flat_map(Engine::up_to_this);
+        let earlier = TallyVersion::named(&verdict.engine).into_iter().flat_map(TallyVersion::up_to_this);
         let accepted: Vec<_> = earlier.map(|engine| rules(verdict.policy, engine.name())).collect();
         Self::beside(&Past::of(verdict), newest, &accepted)
     }

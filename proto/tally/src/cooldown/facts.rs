@@ -14,13 +14,13 @@ use crate::ballot::Ballot;
 use crate::comparisons::ComparisonVerdict;
 use crate::conclusion::Conclusion;
 use crate::decision::Question;
-use crate::engine::Engine;
 use crate::groups::Side;
 use crate::passage::Tolerance;
 use crate::policy::Policy;
 use crate::quorum::Quorum;
 use crate::state::State;
 use crate::verdict::Verdict;
+use crate::version::TallyVersion;
 
 /// The cooldown facts of several files.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -55,7 +55,7 @@ impl CooldownFacts {
         for (seat, voter) in policy.voters().iter().enumerate() {
             let Some(vote) = verdict.votes.iter().find(|vote| vote.operator == voter.operator) else { continue };
             let results = statements.iter().filter(|result| vote.results.contains(&result.digest()));
-            for record in results.filter_map(|result| Engine::NEWEST.track_record((*result).into())) {
+            for record in results.filter_map(|result| TallyVersion::NEWEST.track_record((*result).into())) {
                 signals.extend(kinds_of(record));
                 if is_counted(&vote.ballot) {
                     examiners.add(seat);

@@ -9,8 +9,8 @@ use quorate_proto::{ArtifactId, Digest, FileName, NodeId, OperatorId, Purl};
 
 use crate::assessor::ResultView;
 use crate::ballot::Ballot;
-use crate::engine::Engine;
 use crate::policy::Policy;
+use crate::version::TallyVersion;
 
 /// Most files and disputed releases that are remembered, some 500 bytes each. The oldest release is forgotten whole, and then counts
 /// as unanswered.
@@ -116,7 +116,7 @@ impl Answers {
             let rules = policy.rules_for(&statement.artifact().slot.package);
             let result = ResultView::from(&statement);
             // Sharing is about results that have just arrived, so none is too old.
-            Some(rules.ballot(Engine::NEWEST, result, Some(result.finished_at)))
+            Some(rules.ballot(TallyVersion::NEWEST, result, Some(result.finished_at)))
         };
         let files = self.about(release, file).map(|(key, agreement)| (*key, agreement.counted(ballot))).collect();
         Self { files, disputed: self.disputed.get(&release).copied().into_iter().collect(), oldest_first: [release].into() }

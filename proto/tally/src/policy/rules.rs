@@ -14,12 +14,12 @@ use super::file::{Accept, Allow, Consequence, PackageRule, PolicyFile};
 use crate::assessor::ResultView;
 use crate::attribute::Attribute;
 use crate::ballot::{Ballot, other_file};
-use crate::engine::Engine;
 use crate::finding::accusation;
 use crate::grade::Grade;
 use crate::severity::Severity;
 use crate::state::State;
 use crate::verdict::Verdict;
+use crate::version::TallyVersion;
 
 /// The time that a publisher has to push a commit after the upload. About one tag in a hundred comes later.
 const GRACE: Duration = Duration::from_mins(15);
@@ -117,7 +117,7 @@ impl Rules {
     }
 
     /// Returns the conclusion of a result's account if it decides the ballot. `None`: the outcome decides.
-    pub(crate) fn deciding(&self, engine: Engine, result: ResultView<'_>) -> Option<Conclusion> {
+    pub(crate) fn deciding(&self, engine: TallyVersion, result: ResultView<'_>) -> Option<Conclusion> {
         let (account, outcome) = (engine.account(result)?, result.outcome);
         let conclusion = account.conclusion;
         match (conclusion, outcome) {
@@ -140,7 +140,7 @@ impl Rules {
     }
 
     /// Computes the ballot of a single result at a time. Without a time every result is too old.
-    pub(crate) fn ballot(&self, engine: Engine, result: ResultView<'_>, as_of: Option<Timestamp>) -> Ballot {
+    pub(crate) fn ballot(&self, engine: TallyVersion, result: ResultView<'_>, as_of: Option<Timestamp>) -> Ballot {
         if let Some(days) = self.max_age_days
             && as_of.is_none_or(|now| is_older(result.finished_at, days, now))
         {
@@ -154,7 +154,7 @@ impl Rules {
         }
         let own_upload = SourceKind::SourceDistribution;
         let matches_own_upload = result.outcome.reproduces() && result.source.is_some_and(|source| source.kind == own_upload);
-        if engine >= Engine::V12 && self.version >= 5 && matches_own_upload && !self.allows_source(own_upload) {
+        if engine >= TallyVersion::V12 && self.version >= 5 && matches_own_upload && !self.allows_source(own_upload) {
             return Ballot::Unverified { reason: "source-distribution".to_owned() };
         }
         if let Some(reason) = self.objection(result) {

@@ -9,7 +9,10 @@ use quorate_proto::result::{Assist, RebuildResult, SourceKind};
 use quorate_proto::statement::{Statement, StatementError};
 use quorate_proto::verified::{FeedItem, VerifiedStatement};
 use quorate_proto::{ArtifactId, Timestamp};
-use quorate_tally::{Ballot, Disposition, Flag, Policy, PolicyError, State, Verdict, VerdictSummary, Verifier, tally};
+use quorate_tally::conclusion::Conclusion;
+use quorate_tally::{
+    Ballot, Disposition, Engine, Flag, Policy, PolicyError, State, TallyVersion, Verdict, VerdictSummary, Verifier, tally,
+};
 use quorate_tests::{Member, artifact, different, equivalent, failed, identical, policy};
 
 fn verdict_of(row: &str, threshold: usize) -> Verdict {
@@ -65,6 +68,33 @@ fn a_source_that_one_operator_claims_is_not_the_source_of_the_verdict() {
         let mut results: Vec<_> = results.collect();
         results[4].source.as_mut().unwrap().kind = SourceKind::SourceArchive;
         assert_eq!(verdict_of(row, 3).source_kinds(&results), BTreeSet::from([SourceKind::Git]), "{row}");
+    }
+}
+
+#[test]
+fn a_conclusion_lists_the_source_of_every_voter() {
+    for row in ["aaaai", "iiiii"] {
+        let mut members: Vec<Member> = (1..=5).map(Member::new).collect();
+        let policy = Policy::parse(&policy(3, &members)).unwrap();
+        let mut items = Vec::new();
+        for (letter, member) in row.chars().zip(&mut members) {
+            let mut result = member.result(&click(), outcome(letter).unwrap(), member.position());
+            if items.len() == 4 {
+                result.source.as_mut().unwrap().kind = SourceKind::SourceArchive;
+            }
+            items.push(member.enters(&click(), result));
+        }
+        let statements = verified(&policy, &items);
+        let conclusion = Conclusion::of(&policy, &tally(&policy, &click(), &statements, &[]), &statements);
+        assert_eq!(conclusion.details.sources, BTreeSet::from([SourceKind::Git, SourceKind::SourceArchive]), "{row}");
+    }
+}
+
+#[test]
+fn each_engine_stands_for_the_version_of_its_number() {
+    for (number, engine) in (6..).zip(Engine::ALL) {
+        assert_eq!(format!("{engine:?}"), format!("V{number}"));
+        assert_eq!(TallyVersion::named(&format!("quorate-tally/{number}")), Some(engine.version()));
     }
 }
 
