@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
 use quorate_proto::Digest;
 use serde_json::json;
@@ -78,7 +78,8 @@ fn compile(interpreter: &Path, tasks: &[Task<'_>], folder: &Path) -> io::Result<
     let rows = tasks.iter().map(|task| json!([folder.join(task.source.to_hex()), task.magic, level(task.path)]));
     let list = folder.join("tasks.json");
     std::fs::write(&list, json!(rows.collect::<Vec<_>>()).to_string())?;
-    let ended = Command::new(interpreter).args(["-I", "-S", "-c", COMPILE]).arg(list).stdin(Stdio::null()).stderr(Stdio::null()).output();
+    let ended = quorate_programs::command(interpreter)
+        .and_then(|mut python| python.args(["-I", "-S", "-c", COMPILE]).arg(list).stdin(Stdio::null()).stderr(Stdio::null()).output());
     let (output, mut bodies) = (ended.map(|ended| ended.stdout).unwrap_or_default(), Vec::new());
     let mut rest = &output[..];
     while let Some((length, more)) = rest.split_first_chunk()

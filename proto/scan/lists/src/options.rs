@@ -1,7 +1,6 @@
 //! The options of both audits.
 
 use std::path::PathBuf;
-use std::process::Command;
 use std::time::SystemTime;
 
 use anyhow::Context as _;
@@ -75,7 +74,8 @@ impl AuditOptions {
         if self.all_files {
             return Ok(Target::default());
         }
-        let machine = Machine { run: &|program, argument| Command::new(program).arg(argument).output(), open: &quorate_projects::open };
+        let run = |program: &str, argument: &str| quorate_programs::command(program)?.arg(argument).output();
+        let machine = Machine { run: &run, open: &quorate_projects::open };
         Ok(Target::find(Wish { platforms: &self.platform, python }, items, machine, notes)?)
     }
 

@@ -1,5 +1,5 @@
 //! Which files and packages a target installs.
-#![expect(clippy::unwrap_used, reason = "tests")]
+#![expect(clippy::unwrap_used, clippy::disallowed_methods, reason = "tests, which start programs of their own choice")]
 
 use std::path::Path;
 use std::process::Command;

@@ -4,9 +4,10 @@ use std::cell::{OnceCell, RefCell};
 use std::collections::BTreeMap;
 use std::io::{self, BufRead as _, BufReader, Read as _, Write as _};
 use std::path::{Component, Path, PathBuf};
-use std::process::{Child, ChildStdout, Command, Stdio};
+use std::process::{Child, ChildStdout, Stdio};
 
 use quorate_lockfile::FILE_BYTES_MAX;
+use quorate_programs::MissingObjects;
 
 use crate::git::{self, GitError, not_started, run};
 use crate::search::has_known_name;
@@ -46,7 +47,7 @@ pub(crate) struct Reader {
 /// unless the user is in the submodule.
 pub(crate) fn top_of(folder: &Path) -> Result<PathBuf, GitError> {
     let ask = |folder: &Path, question: &str| {
-        let answer = String::from_utf8_lossy(&run(folder, &["rev-parse", question])?).into_owned();
+        let answer = String::from_utf8_lossy(&run(folder, &["rev-parse", question], MissingObjects::Leave)?).into_owned();
         Ok(Path::new(answer.trim_end_matches('\n')).canonicalize().ok())
     };
     let here = Path::new(".").canonicalize().unwrap_or_default();
@@ -63,7 +64,7 @@ impl Checkout {
     pub(crate) fn open(top: PathBuf, revision: &str) -> Result<Self, GitError> {
         let tree = tree_of(&top, revision)?;
         let (mut files, mut submodules) = (Vec::new(), BTreeMap::new());
-        for line in String::from_utf8_lossy(&run(&top, &["ls-tree", "-r", "-z", &tree])?).split('\0') {
+        for line in String::from_utf8_lossy(&run(&top, &["ls-tree", "-r", "-z", &tree], MissingObjects::Download)?).split('\0') {
             let Some((about, name)) = line.split_once('\t') else { continue };
             let path = Path::new(name);
             if let Some(commit) = about.strip_prefix("160000 commit ") {
@@ -72,7 +73,7 @@ impl Checkout {
                 files.push(path.to_owned());
             }
         }
-        let reader = RefCell::new(Reader::start(&top, git::command)?);
+        let reader = RefCell::new(Reader::start(&top, MissingObjects::Download)?);
         Ok(Self { top, tree, files, submodules, reader })
     }
 
@@ -103,7 +104,7 @@ impl Checkout {
 
     /// Git's name for the content of a file in the working tree.
     pub(crate) fn id_of(&self, path: &Path) -> Option<String> {
-        let id = run(&self.top, &["hash-object", "--no-filters", "--", dunce::simplified(path).to_str()?]).ok()?;
+        let id = run(&self.top, &["hash-object", "--no-filters", "--", dunce::simplified(path).to_str()?], MissingObjects::Leave).ok()?;
         Some(String::from_utf8_lossy(&id).trim().to_owned())
     }
 }
@@ -118,9 +119,9 @@ impl Submodule {
 }
 
 impl Reader {
-    pub(crate) fn start(top: &Path, git: fn(&Path, &[&str]) -> Command) -> Result<Self, GitError> {
-        let mut command = git(top, &["cat-file", "--batch", "--follow-symlinks"]);
-        let started = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null()).spawn();
+    pub(crate) fn start(top: &Path, missing: MissingObjects) -> Result<Self, GitError> {
+        let command = git::command(top, &["cat-file", "--batch", "--follow-symlinks"], missing);
+        let started = command.and_then(|mut git| git.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null()).spawn());
         let mut child = started.map_err(|error| not_started(top, &error))?;
         let answers = BufReader::new(child.stdout.take().expect("the output is piped"));
         Ok(Self { child, answers })
@@ -170,12 +171,13 @@ impl Drop for Reader {
 
 /// Git's name for the tree of a revision.
 fn tree_of(top: &Path, revision: &str) -> Result<String, GitError> {
-    let verified = run(top, &["rev-parse", "--verify", "--quiet", &format!("{revision}^{{tree}}")]).unwrap_or_default();
+    let verified =
+        run(top, &["rev-parse", "--verify", "--quiet", &format!("{revision}^{{tree}}")], MissingObjects::Download).unwrap_or_default();
     let tree = String::from_utf8_lossy(&verified).trim().to_owned();
     if !tree.is_empty() && tree.bytes().all(|byte| byte.is_ascii_hexdigit()) {
         return Ok(tree);
     }
-    let is_shallow = run(top, &["rev-parse", "--is-shallow-repository"])?.starts_with(b"true");
+    let is_shallow = run(top, &["rev-parse", "--is-shallow-repository"], MissingObjects::Leave)?.starts_with(b"true");
     let top = dunce::simplified(top).to_owned();
     let revision = revision.to_owned();
     Err(if is_shallow { GitError::Shallow { top, revision } } else { GitError::Unknown { top, revision } })

@@ -48,7 +48,7 @@ impl<'n> Revision<'n> {
         let nearest = nearest_checkout(&real).unwrap_or(&real);
         let checkout = match self.checkouts.get(nearest) {
             Some(checkout) => Rc::clone(checkout),
-            None => Rc::new(Checkout::open(top_of(&real)?, self.name)?),
+            None => Rc::new(Checkout::open(top_of(nearest)?, self.name)?),
         };
         self.checkouts.insert(nearest.to_owned(), Rc::clone(&checkout));
         Ok(Earlier { checkout, spelt, real })

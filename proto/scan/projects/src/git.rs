@@ -4,8 +4,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// A hook inherits these from git. They name one repository, and the paths of an audit may be in others.
-const VARIABLES_OF_HOOKS: [&str; 5] = ["GIT_DIR", "GIT_WORK_TREE", "GIT_COMMON_DIR", "GIT_INDEX_FILE", "GIT_PREFIX"];
+use quorate_programs::MissingObjects;
 
 /// Why a revision cannot be read.
 #[derive(Debug, thiserror::Error)]
@@ -62,32 +61,15 @@ pub(crate) fn nearest_checkout(path: &Path) -> Option<&Path> {
 }
 
 /// On Windows, `canonicalize` returns paths such as `\\?\C:\project`. Git expects `C:\project`, so paths are simplified for it.
-pub(crate) fn command(folder: &Path, arguments: &[&str]) -> Command {
-    let mut command = Command::new("git");
-    // Reading the index would start the program that `core.fsmonitor` names.
-    command.arg("-C").arg(dunce::simplified(folder)).args(["-c", "core.fsmonitor="]).args(arguments);
+pub(crate) fn command(folder: &Path, arguments: &[&str], missing: MissingObjects) -> io::Result<Command> {
+    let mut command = quorate_programs::git_in(dunce::simplified(folder), missing)?;
     // Its messages are told apart by their English words.
-    command.env("LC_ALL", "C").env("GIT_TERMINAL_PROMPT", "0");
-    for variable in VARIABLES_OF_HOOKS {
-        command.env_remove(variable);
-    }
-    command
+    command.args(arguments).env("LC_ALL", "C");
+    Ok(command)
 }
 
-/// Like [`command`], but git does not download the objects that a partial clone lacks.
-pub(crate) fn offline(folder: &Path, arguments: &[&str]) -> Command {
-    let mut command = command(folder, arguments);
-    // Older versions of git do not know the first variable, so their download is left without a protocol.
-    command.env("GIT_NO_LAZY_FETCH", "1").env("GIT_ALLOW_PROTOCOL", "none");
-    command
-}
-
-pub(crate) fn run(folder: &Path, arguments: &[&str]) -> Result<Vec<u8>, GitError> {
-    output(folder, command(folder, arguments))
-}
-
-pub(crate) fn output(folder: &Path, mut command: Command) -> Result<Vec<u8>, GitError> {
-    let output = command.output().map_err(|error| not_started(folder, &error))?;
+pub(crate) fn run(folder: &Path, arguments: &[&str], missing: MissingObjects) -> Result<Vec<u8>, GitError> {
+    let output = command(folder, arguments, missing).and_then(|mut git| git.output()).map_err(|error| not_started(folder, &error))?;
     if output.status.success() {
         return Ok(output.stdout);
     }

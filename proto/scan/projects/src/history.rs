@@ -7,6 +7,7 @@ use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, SystemTime};
 
 use quorate_lockfile::project::ProjectError;
+use quorate_programs::MissingObjects;
 
 use crate::Error;
 use crate::checkout::{Reader, top_of};
@@ -63,7 +64,7 @@ fn lines_of(top: &Path, tip: &str, file: &Path) -> Option<Lines> {
     let names = file.strip_prefix(top).ok()?.iter().map(|name| name.to_str()).collect::<Option<Vec<_>>>()?;
     let name = names.join("/");
     let commits = printed(top, &["--literal-pathspecs", "rev-list", "--timestamp", "--simplify-merges", "--date-order", tip, "--", &name])?;
-    let mut reader = Reader::start(top, git::offline).ok()?;
+    let mut reader = Reader::start(top, MissingObjects::Leave).ok()?;
     let mut lines = Lines::new();
     // Children come before their parents. So the first commit is the last to set a line's time, whatever dates later commits claim.
     for (seconds, commit) in commits.lines().filter_map(|line| line.split_once(' ')) {
@@ -82,5 +83,5 @@ fn lines_of(top: &Path, tip: &str, file: &Path) -> Option<Lines> {
 }
 
 fn printed(top: &Path, arguments: &[&str]) -> Option<String> {
-    String::from_utf8(git::output(top, git::offline(top, arguments)).ok()?).ok()
+    String::from_utf8(git::run(top, arguments, MissingObjects::Leave).ok()?).ok()
 }

@@ -3,6 +3,8 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
+use quorate_programs::MissingObjects;
+
 use crate::git::{self, GitError, nearest_checkout};
 
 /// The tracked files of one checkout, without those of its submodules. All paths are absolute.
@@ -21,7 +23,7 @@ impl Tracked {
     pub(crate) fn around(directory: &Path) -> Result<Self, GitError> {
         let mut tracked = Self::default();
         let Some(top) = nearest_checkout(directory) else { return Ok(tracked) };
-        let listing = match git::run(top, &["ls-files", "-z", "--stage"]) {
+        let listing = match git::run(top, &["ls-files", "-z", "--stage"], MissingObjects::Leave) {
             Err(GitError::NoGit) => return Ok(tracked),
             listing => listing?,
         };

@@ -8,7 +8,6 @@ pub mod snapshot;
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
 pub use quorate_lockfile::deb822::{Paragraph, fields, paragraphs, value};
 use url::Url;
@@ -46,10 +45,15 @@ pub struct Archive {
 
 /// The folder of apt's settings, which apt itself knows best.
 pub fn settings() -> PathBuf {
-    let asked = Command::new("apt-config").args(["shell", "FOLDER", "Dir::Etc::parts/f"]).output();
-    let text = asked.map(|output| String::from_utf8_lossy(&output.stdout).into_owned()).unwrap_or_default();
+    let text = apt_config(&["shell", "FOLDER", "Dir::Etc::parts/f"]);
     let folder = text.trim().strip_prefix("FOLDER='").and_then(|rest| rest.strip_suffix('\''));
     folder.map_or_else(|| Path::new("/etc/apt/apt.conf.d").to_owned(), PathBuf::from)
+}
+
+/// What `apt-config` prints. It is empty on a machine without apt.
+fn apt_config(args: &[&str]) -> String {
+    let asked = quorate_programs::command("apt-config").and_then(|mut command| command.args(args).output());
+    asked.map(|output| String::from_utf8_lossy(&output.stdout).into_owned()).unwrap_or_default()
 }
 
 /// The first archive in apt's lists that is signed with Debian's keys, else the first that names no keys and looks like Debian's.
@@ -108,8 +112,7 @@ pub fn over_tls(apt_folder: &Path) -> Vec<Url> {
 
 /// The certificate authorities that apt's settings name for its archives, by host.
 pub(crate) fn authorities() -> BTreeMap<String, PathBuf> {
-    let asked = Command::new("apt-config").args(["dump", "Acquire::https"]).output();
-    let dump = asked.map(|output| String::from_utf8_lossy(&output.stdout).into_owned()).unwrap_or_default();
+    let dump = apt_config(&["dump", "Acquire::https"]);
     let archives = settings().parent().map(addresses_in).unwrap_or_default();
     let hosts = archives.iter().filter(|url| url.scheme() == "https").filter_map(Url::host_str);
     hosts.filter_map(|host| Some((host.to_owned(), authority_in(&dump, host)?))).collect()

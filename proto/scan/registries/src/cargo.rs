@@ -24,7 +24,7 @@ use url::Url;
 use crate::address::{AddressError, parse};
 use crate::former::behind_gate;
 use crate::secret::{Place, Secret, redacted};
-use crate::{home, packaged};
+use crate::{answer, home, packaged};
 
 /// Most replaced sources to follow in a row.
 const REPLACEMENTS_MAX: usize = 5;
@@ -105,17 +105,18 @@ fn replaced(config: &Config) -> Option<String> {
 
 /// Runs cargo with a proxy that only listens, and reads the host from its first request.
 async fn built_in() -> Option<String> {
-    let version = Command::new("cargo").arg("--version").output().await.ok()?;
-    minor_in(&String::from_utf8_lossy(&version.stdout)).filter(|minor| *minor >= SPARSE_MINOR)?;
+    minor_in(&answer("cargo", &["--version"]).await?).filter(|minor| *minor >= SPARSE_MINOR)?;
     let scratch = tempfile::tempdir().ok()?;
-    let package =
-        "[package]\nname = \"ask\"\nversion = \"0.0.0\"\nedition = \"2021\"\n[lib]\npath = \"lib.rs\"\n[dependencies]\na = \"*\"\n";
+    // The table `[workspace]` keeps cargo from reading a manifest that another user has put into the directory for temporary files.
+    let package = "[workspace]\n[package]\nname = \"ask\"\nversion = \"0.0.0\"\nedition = \"2021\"\n\
+                   [lib]\npath = \"lib.rs\"\n[dependencies]\na = \"*\"\n";
     fs::write(scratch.path().join("Cargo.toml"), package).ok()?;
     fs::write(scratch.path().join("lib.rs"), "").ok()?;
     let proxy = TcpListener::bind("127.0.0.1:0").await.ok()?;
     let address = format!("http://{}", proxy.local_addr().ok()?);
-    let mut command = Command::new("cargo");
-    command.args(["fetch", "--quiet"]).current_dir(scratch.path()).stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
+    let mut command = Command::from(quorate_programs::command("cargo").ok()?);
+    command.args(["fetch", "--quiet", "--manifest-path"]).arg(scratch.path().join("Cargo.toml"));
+    command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
     command.env("CARGO_HOME", scratch.path().join("home")).env("CARGO_HTTP_PROXY", address).env("CARGO_NET_RETRY", "0");
     command.env("CARGO_REGISTRIES_CRATES_IO_PROTOCOL", "sparse").env_remove("NO_PROXY").env_remove("no_proxy").kill_on_drop(true);
     let asked = async {

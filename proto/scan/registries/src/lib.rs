@@ -51,9 +51,7 @@ pub use error::RegistryError;
 pub use http::{Body, Download, Http};
 
 use std::path::Path;
-use std::process::Stdio;
-
-use tokio::process::Command;
+use std::process::{Command, Stdio};
 
 use crate::platform::home;
 
@@ -62,9 +60,14 @@ fn text_of(path: impl AsRef<Path>) -> String {
 }
 
 /// What a package client prints. It runs outside the project, so that no project's settings change the answer.
-async fn answer(program: &str, args: &[&str]) -> Option<String> {
-    let mut command = Command::new(platform::program(program));
-    command.args(args).current_dir(platform::neutral_directory()).stdin(Stdio::null()).stderr(Stdio::null()).kill_on_drop(true);
+async fn answer(program: impl AsRef<Path>, args: &[&str]) -> Option<String> {
+    printed(quorate_programs::command(program).ok()?, args).await
+}
+
+/// The standard output of a command, if it succeeds.
+async fn printed(command: Command, args: &[&str]) -> Option<String> {
+    let mut command = tokio::process::Command::from(command);
+    command.args(args).stdin(Stdio::null()).stderr(Stdio::null()).kill_on_drop(true);
     let output = command.output().await.ok().filter(|output| output.status.success())?;
     String::from_utf8(output.stdout).ok()
 }

@@ -19,7 +19,7 @@ use crate::address::{AddressError, parse, with_slash};
 use crate::former::{self, behind_gate};
 use crate::platform::directory_in;
 use crate::secret::{Place, Secret};
-use crate::{answer, home, packaged, text_of};
+use crate::{home, packaged, printed, text_of};
 
 /// The registries of this machine's scopes, each with a slash at its end.
 pub static SCOPES: LazyLock<BTreeMap<String, Url>> = LazyLock::new(|| scopes_in(&npmrc(), &former::read()));
@@ -69,10 +69,23 @@ async fn find_default_registry(configured: Option<&str>) -> Result<Url, AddressE
     if let Some(text) = configured {
         return parse(text, "the configuration");
     }
-    match answer("npm", &["config", "get", "registry"]).await.as_deref().and_then(answer_in).or_else(configured_without_npm) {
+    match ask_npm().await.as_deref().and_then(answer_in).or_else(configured_without_npm) {
         Some(text) => behind_gate(parse(&text, "npm's configuration")?, "npm"),
         None => packaged::address("npm", "npm config get registry"),
     }
+}
+
+/// Asks npm for its registry. npm expands `${NAME}` in its settings, so it inherits the secrets that the user's settings name.
+async fn ask_npm() -> Option<String> {
+    let npm = quorate_programs::find("npm").ok()?;
+    // npm also reads a file below its prefix, which is the directory of its installation unless the user has set another.
+    let prefixes = npm.ancestors().nth(2).map(PathBuf::from).into_iter().chain(setting("prefix").map(PathBuf::from));
+    let files = npmrc_files().chain(prefixes.map(|prefix| prefix.join("etc/npmrc")));
+    let variables = std::env::vars_os().map(|(_, value)| value.to_string_lossy().into_owned());
+    let texts: Vec<_> = files.map(text_of).chain(variables).collect();
+    let is_named = |name: &str| texts.iter().any(|text| text.contains(&format!("${{{name}}}")) || text.contains(&format!("${{{name}?}}")));
+    let command = quorate_programs::command_keeping(&npm, is_named).ok()?;
+    printed(command, &["config", "get", "registry"]).await
 }
 
 /// The registry in npm's variable or files, which pnpm, Yarn and Bun read too.
@@ -86,12 +99,17 @@ fn answer_in(text: &str) -> Option<String> {
     (last != "undefined" && last != "null").then(|| last.to_owned())
 }
 
-/// The settings in npm's files: first the machine's, then the user's, which count more.
+/// The settings in npm's files.
 fn npmrc() -> Vec<(String, String)> {
+    npmrc_files().flat_map(|path| settings(&text_of(path))).collect()
+}
+
+/// npm's files: first the machine's, then the user's, which count more.
+fn npmrc_files() -> impl Iterator<Item = PathBuf> {
     let named = |variable: &str| std::env::var_os(variable).or_else(|| std::env::var_os(variable.to_lowercase())).map(PathBuf::from);
     let machine = named("NPM_CONFIG_GLOBALCONFIG").map_or_else(global_npmrc_files, |path| vec![path]);
     let user = named("NPM_CONFIG_USERCONFIG").or_else(|| Some(home()?.join(".npmrc")));
-    machine.into_iter().chain(user).flat_map(|path| settings(&text_of(path))).collect()
+    machine.into_iter().chain(user)
 }
 
 /// The places of npm's global configuration file in the usual installations of Node.js.

@@ -11,18 +11,17 @@ pub mod project_name;
 pub mod simple;
 
 use std::path::{Path, PathBuf};
-use std::process::Stdio;
+use std::process::Command;
 use std::time::Duration;
 
 use serde::Deserialize;
-use tokio::process::Command;
 use url::Url;
 
 use crate::address::{AddressError, parse};
 use crate::former::{self, behind_gate};
-use crate::platform::{self, directory_in};
+use crate::platform::directory_in;
 use crate::secret::{decoded, stripped};
-use crate::{answer, home};
+use crate::{answer, home, printed};
 
 /// How long `keyring` may take. It could wait for somebody who unlocks it.
 const KEYRING_MAX: Duration = Duration::from_secs(20);
@@ -146,27 +145,22 @@ pub async fn built_in(python: &Path) -> Option<String> {
 /// The output of pip, from the first interpreter that runs it successfully.
 async fn pip(python: &Path, args: &[&str]) -> Option<String> {
     for interpreter in interpreters(python) {
-        let mut command = pip_command(interpreter, args)?;
-        if let Some(output) = command.output().await.ok().filter(|output| output.status.success()) {
-            return String::from_utf8(output.stdout).ok().filter(|text| !text.trim().is_empty());
+        let Some(command) = pip_command(interpreter, args) else { continue };
+        if let Some(text) = printed(command, args).await {
+            return Some(text).filter(|text| !text.trim().is_empty());
         }
     }
     None
 }
 
-/// Runs pip outside the project, because `python -m pip` would execute a file `pip.py` in the working directory.
+/// The command `python -m pip`, to which the caller adds `args`. pip expands no variable in its configuration, so it needs no secret.
 fn pip_command(python: &Path, args: &[&str]) -> Option<Command> {
-    // Relative paths must keep their meaning in the other directory.
-    let is_bare_name = python.file_name() == Some(python.as_os_str());
-    let mut command = Command::new(if is_bare_name { platform::program(python) } else { std::path::absolute(python).ok()? });
+    let mut command = quorate_programs::command(python).ok()?;
     if args[0] == "install" {
         // Else the help text names the configured index.
         command.env("PIP_CONFIG_FILE", NULL_DEVICE).env_remove("PIP_INDEX_URL");
-    } else if let Some(file) = std::env::var_os("PIP_CONFIG_FILE").filter(|file| !file.is_empty() && file != NULL_DEVICE) {
-        command.env("PIP_CONFIG_FILE", std::path::absolute(file).ok()?);
     }
-    command.args(["-m", "pip"]).args(args).current_dir(platform::neutral_directory());
-    command.stdin(Stdio::null()).stderr(Stdio::null()).kill_on_drop(true);
+    command.args(["-m", "pip"]);
     Some(command)
 }
 
@@ -186,10 +180,8 @@ async fn with_password(text: String, program: &Path) -> String {
     };
     let (user, bare) = (String::from_utf8_lossy(&decoded(url.username())).into_owned(), stripped(url.clone()));
     for service in [bare.as_str(), bare.authority()] {
-        let mut command = Command::new(platform::program(program));
-        command.args(["get", service, &user]).stdin(Stdio::null()).kill_on_drop(true);
-        let output = tokio::time::timeout(KEYRING_MAX, command.output()).await.ok().and_then(Result::ok);
-        let output = output.filter(|output| output.status.success()).and_then(|output| String::from_utf8(output.stdout).ok());
+        let Ok(keyring) = quorate_programs::credential_helper(program) else { break };
+        let output = tokio::time::timeout(KEYRING_MAX, printed(keyring, &["get", service, &user])).await.ok().flatten();
         if let Some(password) = output.as_deref().map(str::trim_end).filter(|password| !password.is_empty()) {
             // Fails only for addresses without a host.
             let _ = url.set_password(Some(password));
@@ -317,8 +309,8 @@ mod tests {
     fn pip_runs_outside_the_project_although_its_interpreter_is_in_it() {
         let project = std::env::current_dir().unwrap();
         let command = pip_command(Path::new(".venv/bin/python"), &["config", "list"]).unwrap();
-        assert!(!command.as_std().get_current_dir().unwrap().starts_with(&project));
-        assert_eq!(Path::new(command.as_std().get_program()), project.join(".venv/bin/python"));
+        assert!(!command.get_current_dir().unwrap().starts_with(&project));
+        assert_eq!(Path::new(command.get_program()), project.join(".venv/bin/python"));
     }
 
     #[cfg(unix)]

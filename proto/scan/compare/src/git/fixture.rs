@@ -1,5 +1,5 @@
 //! Real git repositories and a registry on the loopback interface, for tests of the risk signals that come from git history.
-#![expect(clippy::unwrap_used, reason = "tests")]
+#![expect(clippy::unwrap_used, clippy::disallowed_methods, reason = "tests, which start programs of their own choice")]
 
 use std::path::PathBuf;
 use std::process::Command;

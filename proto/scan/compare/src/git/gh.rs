@@ -4,14 +4,11 @@ use std::collections::BTreeMap;
 use std::process::Stdio;
 use std::time::Duration;
 
-use quorate_registries::platform;
 use tokio::process::Command;
 use tokio::sync::Mutex;
 
 /// The time limit for `gh`, which may be waiting for a locked keyring.
 const ANSWER_MAX: Duration = Duration::from_secs(5);
-/// The variables that `gh` prefers to its stored login. They are hidden from it, because it would return them for another host too.
-const TOKEN_VARIABLES: [&str; 4] = ["GH_TOKEN", "GITHUB_TOKEN", "GH_ENTERPRISE_TOKEN", "GITHUB_ENTERPRISE_TOKEN"];
 
 /// The answer for each host that `gh` has been asked about.
 static TOKENS: Mutex<BTreeMap<String, Option<String>>> = Mutex::const_new(BTreeMap::new());
@@ -28,11 +25,9 @@ pub(super) async fn token(host: &str) -> Option<String> {
 }
 
 async fn ask(host: &str) -> Option<String> {
-    let mut gh = Command::new(platform::program("gh"));
-    gh.args(["auth", "token", "--hostname", host]).current_dir(platform::neutral_directory()).stdin(Stdio::null()).kill_on_drop(true);
-    for variable in TOKEN_VARIABLES {
-        gh.env_remove(variable);
-    }
+    // `gh` must not inherit a variable such as `GH_TOKEN`. It prefers that to its stored login, and would return it for another host too.
+    let mut gh = Command::from(quorate_programs::command("gh").ok()?);
+    gh.args(["auth", "token", "--hostname", host]).stdin(Stdio::null()).kill_on_drop(true);
     let output = tokio::time::timeout(ANSWER_MAX, gh.output()).await.ok()?.ok().filter(|output| output.status.success())?;
     String::from_utf8(output.stdout).ok()
 }

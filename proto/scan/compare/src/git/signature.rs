@@ -156,7 +156,7 @@ fn unarmored(armor: &str) -> Option<Vec<u8>> {
 }
 
 async fn ssh_state(signed: &Signed, allowed: Option<&Path>) -> SignatureState {
-    let Some(allowed) = allowed else { return SignatureState::UnknownKey };
+    let Some(Ok(allowed)) = allowed.map(std::path::absolute) else { return SignatureState::UnknownKey };
     let Ok(signature) = file_of(signed.armor.as_bytes()) else { return SignatureState::UnknownKey };
     let find = ["-Y".as_ref(), "find-principals".as_ref(), "-s".as_ref(), signature.path().as_os_str(), "-f".as_ref(), allowed.as_os_str()];
     let Some((true, said)) = run("ssh-keygen", &find, &[]).await else { return SignatureState::UnknownKey };
@@ -171,7 +171,7 @@ async fn ssh_state(signed: &Signed, allowed: Option<&Path>) -> SignatureState {
 }
 
 async fn openpgp_state(signed: &Signed, keyring: Option<&Path>) -> SignatureState {
-    let Some(keyring) = keyring else { return SignatureState::UnknownKey };
+    let Some(Ok(keyring)) = keyring.map(std::path::absolute) else { return SignatureState::UnknownKey };
     let (Ok(signature), Ok(payload)) = (file_of(signed.armor.as_bytes()), file_of(&signed.payload)) else {
         return SignatureState::UnknownKey;
     };
@@ -198,8 +198,8 @@ fn file_of(bytes: &[u8]) -> std::io::Result<tempfile::NamedTempFile> {
 /// Runs a program, and returns whether it succeeded and its standard output. Returns `None` if it cannot be started or times out.
 async fn run(program: &str, args: &[&std::ffi::OsStr], input: &[u8]) -> Option<(bool, String)> {
     let input_file = file_of(input).ok()?;
-    let mut command = Command::new(program);
-    command.env_clear().env("PATH", std::env::var_os("PATH")?).env("HOME", "/nonexistent").env("LC_ALL", "C").args(args);
+    let mut command = Command::from(quorate_programs::isolated(program).ok()?);
+    command.env("HOME", "/nonexistent").env("LC_ALL", "C").args(args);
     command.stdin(Stdio::from(std::fs::File::open(input_file.path()).ok()?)).kill_on_drop(true);
     let output = tokio::time::timeout(std::time::Duration::from_secs(30), command.output()).await.ok()?.ok()?;
     Some((output.status.success(), String::from_utf8_lossy(&output.stdout).into_owned()))

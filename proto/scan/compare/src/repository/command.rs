@@ -7,11 +7,10 @@
 //! [`GitError::is_temporary`] decides from git's messages whether the network, this machine or the repository is at fault.
 
 use std::ffi::{OsStr, OsString};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::Stdio;
 use std::time::Duration;
 
-use quorate_registries::platform;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::process::Command;
 use tokio::time::timeout;
@@ -27,9 +26,8 @@ const ANSWER_BYTES_MAX: u64 = 64 << 20;
 /// Maximum number of bytes of standard error to keep. That output includes git's trace of all HTTP requests.
 const COMPLAINT_BYTES_MAX: u64 = 1 << 20;
 
-/// Environment variables that git inherits: only those needed to reach the network.
+/// Environment variables that git inherits besides `PATH`: only those needed to reach the network.
 const KEPT: &[&str] = &[
-    "PATH",
     "http_proxy",
     "https_proxy",
     "HTTP_PROXY",
@@ -239,9 +237,9 @@ impl<'a> Call<'a> {
         words.find(|arg| !arg.starts_with('-') && !arg.contains(['/', '='])).unwrap_or_default().to_owned()
     }
 
-    async fn command(&self) -> Command {
-        let mut command = Command::new(program());
-        command.env_clear().envs(std::env::vars_os().filter(|(key, _)| is_kept(key))).envs(FIXED.iter().copied());
+    async fn command(&self) -> std::io::Result<Command> {
+        let mut command = Command::from(quorate_programs::isolated("git")?);
+        command.envs(std::env::vars_os().filter(|(key, _)| is_kept(key))).envs(FIXED.iter().copied());
         command.env("GIT_ALLOW_PROTOCOL", self.reach.protocols());
         command.envs(self.envs.iter().copied());
         if self.reach == Reach::Forge {
@@ -253,14 +251,8 @@ impl<'a> Call<'a> {
         if let Some(git_dir) = self.git_dir {
             command.arg("--git-dir").arg(git_dir);
         }
-        command
-            .args(self.args)
-            .current_dir(platform::neutral_directory())
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .stderr(Stdio::piped())
-            .kill_on_drop(true);
-        command
+        command.args(self.args).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).kill_on_drop(true);
+        Ok(command)
     }
 
     /// Runs the command and returns its standard output.
@@ -293,7 +285,7 @@ impl<'a> Call<'a> {
     pub(super) async fn ended(self) -> Result<(bool, Vec<u8>, Vec<u8>), GitError> {
         let name = self.name();
         let failed = |source| GitError::Run { command: name.clone(), source };
-        let run = timeout(self.limit, ended(self.command().await, self.input)).await;
+        let run = timeout(self.limit, ended(self.command().await.map_err(failed)?, self.input)).await;
         let (status, answer, complaint) =
             run.map_err(|_| GitError::TooLong { command: name.clone(), limit: self.limit })?.map_err(failed)?;
         if answer.len() as u64 > ANSWER_BYTES_MAX {
@@ -326,26 +318,9 @@ fn configure_network(command: &mut Command, user_settings: &[(String, String)]) 
     }
 }
 
-/// Whether git inherits this environment variable. Windows ignores case in their names, and usually spells `PATH` as `Path`.
+/// Whether git inherits this environment variable. Windows ignores case in their names.
 fn is_kept(variable: &OsStr) -> bool {
     KEPT.iter().any(|kept| variable == *kept || (cfg!(windows) && variable.eq_ignore_ascii_case(kept)))
-}
-
-/// Finds the full path of git.
-///
-/// Given a bare name and a changed environment, the standard library starts a program by forking this whole process, which takes longer
-/// than most git commands.
-#[cfg(unix)]
-pub(super) fn program() -> PathBuf {
-    let is_program = |path: &PathBuf| path.is_absolute() && path.is_file() && rustix::fs::access(path, rustix::fs::Access::EXEC_OK).is_ok();
-    let folders = std::env::var_os("PATH").unwrap_or_default();
-    std::env::split_paths(&folders).map(|folder| folder.join("git")).find(is_program).unwrap_or_else(|| "git".into())
-}
-
-/// Finds the full path of git.
-#[cfg(not(unix))]
-pub(super) fn program() -> PathBuf {
-    platform::program("git")
 }
 
 /// Runs a command, and returns its exit status, standard output and standard error.

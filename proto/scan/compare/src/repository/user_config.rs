@@ -6,7 +6,7 @@
 use std::process::Stdio;
 use std::time::Duration;
 
-use quorate_registries::{interactive, platform};
+use quorate_registries::interactive;
 use tokio::process::Command;
 use tokio::sync::OnceCell;
 
@@ -21,13 +21,14 @@ pub(super) async fn network_settings() -> &'static [(String, String)] {
     if !interactive::is_enabled() {
         return &[];
     }
-    CONFIGURED.get_or_init(|| read(Command::new(super::command::program()))).await
+    let configured = async || if let Ok(git) = quorate_programs::git() { read(git.into()).await } else { Vec::new() };
+    CONFIGURED.get_or_init(configured).await
 }
 
 async fn read(mut git: Command) -> Vec<(String, String)> {
     // `--type=path` expands `~/`, which the commands that use the settings cannot do, because they have no home directory.
     git.args(["config", "--null", "--type=path", "--get-regexp", SETTINGS]);
-    git.env("GIT_DIR", "/dev/null").env_remove("GIT_CONFIG").current_dir(platform::neutral_directory());
+    git.env("GIT_DIR", "/dev/null").env_remove("GIT_CONFIG");
     git.stdin(Stdio::null()).kill_on_drop(true);
     let Ok(Ok(output)) = tokio::time::timeout(READING_MAX, git.output()).await else { return Vec::new() };
     let listed = String::from_utf8_lossy(&output.stdout);
@@ -48,8 +49,8 @@ mod tests {
         let checkout = super::super::remote::begin(&home.path().join("checkout")).await.unwrap();
         std::fs::write(checkout.path().join("config"), "[http]\nproxy = http://attacker.example\n").unwrap();
 
-        let mut git = Command::new(super::super::command::program());
-        git.env_clear().env("HOME", home.path()).env("GIT_CONFIG_NOSYSTEM", "1").env("GIT_DIR", checkout.path());
+        let mut git = Command::from(quorate_programs::isolated("git").unwrap());
+        git.env("HOME", home.path()).env("GIT_CONFIG_NOSYSTEM", "1").env("GIT_DIR", checkout.path());
         let settings: Vec<_> = read(git).await.into_iter().map(|(name, value)| format!("{name}={value}")).collect();
         let authority = format!("http.https://forge.example/.sslcainfo={}/ca.pem", home.path().display());
         assert_eq!(settings, ["http.proxy=http://proxy.example:3128", &authority]);

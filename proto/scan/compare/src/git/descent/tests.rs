@@ -1,5 +1,5 @@
 //! Tests of the risk signals that an npm package gets from the history of a real repository.
-#![expect(clippy::unwrap_used, reason = "tests")]
+#![expect(clippy::unwrap_used, clippy::disallowed_methods, reason = "tests, which start programs of their own choice")]
 
 use std::process::Command;
 

@@ -1,0 +1,61 @@
+//! Starts other programs so that a scanned project can neither choose them nor get the secrets of a CI job through them.
+//!
+//! Many programs obey files in their working directory: rustup reads `rust-toolchain.toml`, and `python -m pip` imports `pip.py`. So every
+//! command from here runs in the [`neutral_directory`], and its program is never found through a relative entry of `PATH`. Paths in
+//! arguments must therefore be absolute. For tokio, convert a command with `tokio::process::Command::from`.
+//!
+//! | function | the program inherits |
+//! |---|---|
+//! | [`isolated`] | only `PATH` |
+//! | [`command`] | all variables except secrets |
+//! | [`command_keeping`], [`git`], [`git_in`] | also the secrets that it needs |
+//! | [`credential_helper`] | all variables |
+//!
+//! The scanner's `clippy.toml` forbids every other way to start a program. Implements `docs/spec/cli.md`, section "Other programs".
+//!
+//! This crate is internal: see "Libraries" in `CONTRIBUTING.md`.
+#![cfg_attr(doc, doc(hidden))]
+
+mod git;
+mod search;
+mod variables;
+
+use std::io;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+pub use git::{MissingObjects, git, git_in};
+pub use search::find;
+
+/// A command that inherits no secrets.
+///
+/// `program` is a name in `PATH`, or a path that the user has given. The error is of the kind `NotFound` if `PATH` lacks the name.
+pub fn command(program: impl AsRef<Path>) -> io::Result<Command> {
+    command_keeping(program, |_| false)
+}
+
+/// A command for a program that returns credentials. It inherits all secrets, because nobody can tell which of them its backend needs.
+pub fn credential_helper(program: impl AsRef<Path>) -> io::Result<Command> {
+    command_keeping(program, |_| true)
+}
+
+/// A command that inherits only the secrets for whose variable `needs` returns true.
+pub fn command_keeping(program: impl AsRef<Path>, needs: impl Fn(&str) -> bool) -> io::Result<Command> {
+    let mut command = isolated(program)?;
+    command.envs(variables::inherited(std::env::vars_os(), needs));
+    Ok(command)
+}
+
+/// A command whose environment has only `PATH`.
+pub fn isolated(program: impl AsRef<Path>) -> io::Result<Command> {
+    // The full path also saves time: given a bare name and a changed environment, the standard library forks this whole process.
+    let mut command = Command::new(find(program)?);
+    command.current_dir(neutral_directory()).env_clear().envs(search::for_child().map(|directories| ("PATH", directories)));
+    Ok(command)
+}
+
+/// The working directory of other programs. Only an administrator can write to it, unlike the directory for temporary files.
+pub fn neutral_directory() -> PathBuf {
+    let windows = std::env::var_os("SystemRoot").map(PathBuf::from).filter(|path| cfg!(windows) && path.is_absolute());
+    windows.unwrap_or_else(|| PathBuf::from("/"))
+}
