@@ -27,6 +27,7 @@ mod gate_left_on;
 mod gate_reload;
 mod gate_setup;
 mod history;
+mod hostile_projects;
 mod image_decisions;
 mod image_declarations;
 mod image_hidden;

@@ -11,7 +11,7 @@ use quorate_proto::{Digest, PackageType};
 use serde::Deserialize;
 
 use crate::npm::split;
-use crate::project::{Item, Open};
+use crate::project::{Item, Open, Refusal};
 use crate::syntax::{from_json, from_yaml};
 use crate::{Entry, decode};
 
@@ -47,7 +47,7 @@ struct PnpmSettings {
 /// Marks the packages that the manifests beside `lock_file` patch, and records the content of each package's patch files, so that
 /// [`Entry::is_covered_by`] notices when a patch changes.
 ///
-/// Returns an item for each manifest that may declare patches and cannot be read.
+/// Returns an item for each manifest that may declare patches and cannot be read, and for each patch file that `open` refuses.
 pub fn mark(lock_file: &Path, items: &mut [Item], open: Open<'_>) -> Vec<Item> {
     let is_npm = |entry: &Entry| entry.purl.as_ref().is_some_and(|purl| purl.kind() == Some(PackageType::Npm));
     let entries: Vec<_> = items.iter_mut().map(|item| &mut item.entry).filter(|entry| is_npm(entry)).collect();
@@ -57,7 +57,12 @@ pub fn mark(lock_file: &Path, items: &mut [Item], open: Open<'_>) -> Vec<Item> {
     let mut tables = Vec::new();
     let mut unread = Vec::new();
     for path in MANIFESTS.map(|name| lock_file.with_file_name(name)) {
-        match declarations_in(&path, open) {
+        let content = read(&path, open);
+        if let Some(refusal) = content.as_ref().err().and_then(Refusal::of) {
+            unread.push(refusal.item(&path));
+            continue;
+        }
+        match declarations_in(&path, content) {
             Ok(found) => tables.extend(found),
             Err(reason) => unread.push(Item::unread(&path, None, format!("its `patchedDependencies` cannot be read: {reason}"))),
         }
@@ -70,7 +75,11 @@ pub fn mark(lock_file: &Path, items: &mut [Item], open: Open<'_>) -> Vec<Item> {
         }
         for path in &entry.installation.patch_files {
             let may_read = digests.len() < FILES_MAX;
-            let digest = digests.entry(path.clone()).or_insert_with(|| may_read.then(|| digest_of(&directory.join(path), open)).flatten());
+            let digest = digests.entry(path.clone()).or_insert_with(|| {
+                let file = directory.join(path);
+                let digest = may_read.then(|| digest_of(&file, open))?;
+                digest.inspect_err(|error| unread.extend(Refusal::of(error).map(|refusal| refusal.item(&file)))).ok()
+            });
             // An unreadable patch must differ from a missing one, which is how an earlier revision reports every failure.
             entry.installation.fingerprints.insert(digest.unwrap_or_else(|| Digest::of(b"\0unreadable patch")));
         }
@@ -78,8 +87,8 @@ pub fn mark(lock_file: &Path, items: &mut [Item], open: Open<'_>) -> Vec<Item> {
     unread
 }
 
-fn declarations_in(path: &Path, open: Open<'_>) -> Result<Vec<Declarations>, String> {
-    let text = decode(&read(path, open).map_err(|error| error.to_string())?).unwrap_or_default();
+fn declarations_in(path: &Path, content: io::Result<Vec<u8>>) -> Result<Vec<Declarations>, String> {
+    let text = decode(&content.map_err(|error| error.to_string())?).unwrap_or_default();
     // A manifest matters only if it can have the key, which may also be spelt with escapes.
     if !["patchedDependencies", "\\u", "\\x", "\\U"].iter().any(|mark| text.contains(mark)) {
         return Ok(Vec::new());
@@ -89,11 +98,11 @@ fn declarations_in(path: &Path, open: Open<'_>) -> Result<Vec<Declarations>, Str
     Ok(manifests.into_iter().flat_map(|manifest| [Some(manifest.patches), manifest.pnpm.map(|pnpm| pnpm.patches)]).flatten().collect())
 }
 
-/// Returns the digest of a patch file, or `None` if it cannot be read. Line endings do not count, because git may convert them.
-fn digest_of(path: &Path, open: Open<'_>) -> Option<Digest> {
-    let content = read(path, open).ok()?;
+/// Returns the digest of a patch file. Line endings do not count, because git may convert them.
+fn digest_of(path: &Path, open: Open<'_>) -> io::Result<Digest> {
+    let content = read(path, open)?;
     let lines: Vec<_> = content.split(|byte| *byte == b'\n').map(|line| line.strip_suffix(b"\r").unwrap_or(line)).collect();
-    Some(Digest::of(&lines.join(&b'\n')))
+    Ok(Digest::of(&lines.join(&b'\n')))
 }
 
 /// Reads a file. A missing file counts as empty.

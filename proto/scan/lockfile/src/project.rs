@@ -39,6 +39,11 @@ const INDEXES_MAX: usize = 32;
 /// Opens a file.
 pub type Open<'a> = &'a dyn Fn(&Path) -> io::Result<Vec<u8>>;
 
+/// The reason for which an [`Open`] refuses a file that is not the project's. Such a file becomes an item, and the others are still read.
+#[derive(Debug, Clone, Copy, thiserror::Error)]
+#[error("{0}")]
+pub struct Refusal(pub &'static str);
+
 /// A package, and the file that names it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Item {
@@ -127,6 +132,32 @@ pub fn faults(path: &Path, reading: &Reading) -> Option<String> {
     Some(format!("{}: {lines} no package, first line {}: {}", path.display(), first.line, first.reason))
 }
 
+impl Refusal {
+    /// The refusal behind an error, if there is one.
+    pub fn of(error: &io::Error) -> Option<Self> {
+        error.get_ref()?.downcast_ref().copied()
+    }
+
+    /// Stands for the refused file. It has a line, because only a damaged file has none.
+    pub fn item(self, path: &Path) -> Item {
+        Item::unread(path, Some(1), self.to_string())
+    }
+}
+
+impl From<Refusal> for io::Error {
+    fn from(refusal: Refusal) -> Self {
+        Self::new(io::ErrorKind::PermissionDenied, refusal)
+    }
+}
+
+impl ProjectError {
+    /// Returns the item of the file if this error is a [`Refusal`], and else the error itself.
+    pub fn into_refused(self) -> Result<Item, Self> {
+        let Self::Io { path, source } = &self else { return Err(self) };
+        Refusal::of(source).map(|refusal| refusal.item(path)).ok_or(self)
+    }
+}
+
 impl Item {
     /// Stands for a line that was not read, or for a whole file.
     pub fn unread(path: &Path, line: Option<usize>, reason: String) -> Self {
@@ -188,7 +219,13 @@ pub fn installation(root: PathBuf, reading: Reading, open: Open<'_>) -> Result<V
     let (mut items, mut indexes, mut pins) = (Vec::new(), BTreeSet::new(), BTreeMap::<_, Vec<_>>::new());
     let mut left = VecDeque::from([(root.clone(), Some(reading), false)]);
     while let Some((path, reading, only_constrains)) = left.pop_front() {
-        let reading = reading.map_or_else(|| open_one(&path, open), Ok)?;
+        let reading = match reading.map_or_else(|| open_one(&path, open), Ok) {
+            Ok(reading) => reading,
+            Err(error) => {
+                items.push(error.into_refused()?);
+                continue;
+            }
+        };
         indexes.extend(reading.indexes.into_iter().map(Arc::<str>::from));
         items.extend(reading.faults.into_iter().map(|fault| Item::unread(&path, Some(fault.line), fault.reason)));
         for include in reading.includes {

@@ -3,15 +3,15 @@
 
 use std::collections::{BTreeSet, VecDeque};
 use std::ffi::OsStr;
-use std::io;
-use std::path::{Component, Path, PathBuf};
+use std::path::{Path, PathBuf};
 
 use quorate_lockfile::Entry;
 use quorate_lockfile::actions::{self, MANIFEST_NAMES, NESTING_MAX, UseTarget};
-use quorate_lockfile::project::{Item, Open};
+use quorate_lockfile::project::{Item, Open, Refusal};
 
 use crate::git::nearest_checkout;
 use crate::open_regular;
+use crate::read::is_missing;
 use crate::search::Root;
 
 /// The most local actions and workflows that one file may lead to.
@@ -96,7 +96,9 @@ impl ActionSource {
                     Some((path, _)) if is_excluded(path) => {}
                     None if candidates.iter().any(|path| is_excluded(path)) => {}
                     None => items.push(Item::of(&file.path, entry)),
-                    Some((path, Err(error))) => items.push(Item::unread(path, None, error.to_string())),
+                    Some((path, Err(error))) => items.push(
+                        Refusal::of(&error).map_or_else(|| Item::unread(path, None, error.to_string()), |refusal| refusal.item(path)),
+                    ),
                     Some(_) if file.depth == NESTING_MAX || seen.len() > LOCAL_FILES_MAX => {
                         let reason = format!("local actions are followed through at most {NESTING_MAX} levels and {LOCAL_FILES_MAX} files");
                         items.push(Item::unread(&file.path, entry.line, reason));
@@ -124,19 +126,16 @@ impl Pending {
     }
 }
 
-/// Returns the files that may define the local action or workflow of an entry. Returns `None` if the entry is not local, or if its path
-/// leaves the repository, because a scan must not read whatever file a pull request names.
+/// Returns the files that may define the local action or workflow of an entry. Returns `None` if the entry is not local.
+///
+/// A path that begins with `..` is a place on the runner, so the repository has no such action. For all others, `open` applies the
+/// [boundary](crate::boundary).
 fn local_files(entry: &Entry, repository: &Path) -> Option<(ActionFile, Vec<PathBuf>)> {
     // An entry without a line stands for the image of the action that is being read.
     let action = entry.action().filter(|_| entry.line.is_some())?;
     let (UseTarget::Local(relative) | UseTarget::Sibling(relative)) = action.target() else { return None };
-    let mut depth = 0_usize;
-    for component in Path::new(relative).components() {
-        depth = match component {
-            Component::Normal(_) => depth + 1,
-            Component::ParentDir => depth.checked_sub(1)?,
-            Component::CurDir | Component::RootDir | Component::Prefix(_) => return None,
-        };
+    if Path::new(relative).starts_with("..") {
+        return None;
     }
     let path = repository.join(relative);
     if matches!(action.target(), UseTarget::Sibling(_)) && is_yaml(&path) {
@@ -146,7 +145,7 @@ fn local_files(entry: &Entry, repository: &Path) -> Option<(ActionFile, Vec<Path
 }
 
 /// Returns the directory in which the local paths of a file start. It is spelled like `file`, so that reports show short paths.
-fn repository_of(file: &Path) -> PathBuf {
+pub(crate) fn repository_of(file: &Path) -> PathBuf {
     if let Some(repository) = workflow_repository(file) {
         return repository.to_owned();
     }
@@ -171,8 +170,4 @@ fn real(directory: &Path) -> Option<PathBuf> {
 
 fn is_yaml(path: &Path) -> bool {
     path.extension().is_some_and(|extension| extension.eq_ignore_ascii_case("yml") || extension.eq_ignore_ascii_case("yaml"))
-}
-
-fn is_missing(error: &io::Error) -> bool {
-    matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::NotADirectory)
 }

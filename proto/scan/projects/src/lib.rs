@@ -1,6 +1,6 @@
 //! Finds and opens the dependency files that people name, and those of their folders.
 //!
-//! In scope: the search, the limit on a file's size, that every file which is found ends as items, the
+//! In scope: the search, the limit on a file's size, the `boundary` of a project, that every file which is found ends as items, the
 //! `changes` since a git revision, and what the project's git history says about a file.
 //! Out of scope: the formats, which are those of [`quorate_lockfile`].
 //!
@@ -8,6 +8,7 @@
 #![cfg_attr(doc, doc(hidden))]
 
 mod actions;
+mod boundary;
 mod changes;
 mod checkout;
 mod earlier;
@@ -15,19 +16,21 @@ mod git;
 mod history;
 mod manifest;
 mod names;
+mod read;
 mod scopes;
 mod search;
 mod tracked;
 mod vendored;
 mod workspace;
 
-use std::io::{self, Read as _};
+use std::io;
 use std::path::{Path, PathBuf};
 
-use quorate_lockfile::project::{self, Item, Open, Project, ProjectError};
-use quorate_lockfile::{FILE_BYTES_MAX, Format, Reading, Source, Unreadable, patches};
+use quorate_lockfile::project::{self, Item, Open, Project, ProjectError, Refusal};
+use quorate_lockfile::{Format, Reading, Source, patches};
 
 use actions::{ActionFile, ActionSource};
+use boundary::{Boundary, check_named};
 pub use changes::{Changes, EarlierVersions, changes};
 pub use git::GitError;
 pub use history::{first_pinned, read_at};
@@ -42,6 +45,8 @@ pub struct File {
     /// Its path.
     pub path: PathBuf,
     origin: Origin,
+    /// It limits this file, unless the user named it, and all files that this one leads to.
+    boundary: Boundary,
     /// This is set for a workflow and for the manifest of an action.
     actions: Option<ActionSource>,
 }
@@ -90,26 +95,28 @@ pub fn is_dependency_file(path: &Path) -> bool {
     names::kind(path).is_some()
 }
 
-/// Reads a dependency file, after a look at its size. Of a pipe or device, one byte more than the limit is read.
+/// Reads a file that the user has named, after a look at its size. It may be anywhere, unless a link leads there out of a repository.
 pub fn open(path: &Path) -> io::Result<Vec<u8>> {
-    let file = std::fs::File::open(path)?;
-    let size = usize::try_from(file.metadata()?.len()).unwrap_or(usize::MAX);
-    if size > FILE_BYTES_MAX {
-        return Err(io::Error::new(io::ErrorKind::FileTooLarge, format!("it {}", Unreadable::TooLong { got: size })));
-    }
-    let mut bytes = Vec::with_capacity(size + 1);
-    file.take(FILE_BYTES_MAX as u64 + 1).read_to_end(&mut bytes)?;
-    Ok(bytes)
+    check_named(path)?;
+    read::read(path)
 }
 
-/// Opens a file that the user did not name. A pipe or terminal would keep the command waiting.
+/// Reads a file that a project leads to, unless it is outside of that project.
+///
+/// `start` is the file that includes it, or the directory in which it has a fixed name such as `quorate.toml`.
+pub fn open_from(start: &Path, path: &Path) -> io::Result<Vec<u8>> {
+    Boundary::around(start).open(path)
+}
+
+/// Like [`open`], for a file that is read before or besides its items. A pipe can be read only once.
 fn open_regular(path: &Path) -> io::Result<Vec<u8>> {
-    if std::fs::metadata(path)?.is_file() { open(path) } else { Err(io::Error::other("it is not a regular file")) }
+    check_named(path)?;
+    read::read_regular(path)
 }
 
 impl File {
-    const fn new(path: PathBuf, origin: Origin) -> Self {
-        Self { path, origin, actions: None }
+    const fn new(path: PathBuf, origin: Origin, boundary: Boundary) -> Self {
+        Self { path, origin, boundary, actions: None }
     }
 
     /// Returns whether this is a workflow or the manifest of an action. Such a file has [items](Self::items), but no reading.
@@ -133,7 +140,7 @@ impl File {
 
     /// Opens this file, or one that it needs.
     fn open(&self, path: &Path) -> io::Result<Vec<u8>> {
-        if self.origin == Origin::Named && path == self.path { open(path) } else { open_regular(path) }
+        if self.origin == Origin::Named && path == self.path { open(path) } else { self.boundary.open(path) }
     }
 
     fn reading_from(&self, open: Open<'_>) -> Result<Option<Reading>, ProjectError> {
@@ -159,8 +166,11 @@ impl File {
             Some(source) => self.actions_from(source, open).map(Some),
             None => self.reading_from(open).and_then(|reading| reading.map(|it| self.items_in(it, open)).transpose()),
         };
-        match (items, self.origin) {
-            (_, Origin::Unreadable(reason)) => Ok(vec![Item::unread(&self.path, Some(1), reason.to_owned())]),
+        match (items.or_else(|error| error.into_refused().map(|item| Some(vec![item]))), self.origin) {
+            (_, Origin::Unreadable(reason)) => {
+                let refusal = self.boundary.check(&self.path).err().and_then(|error| Refusal::of(&error));
+                Ok(vec![refusal.map_or_else(|| Item::unread(&self.path, Some(1), reason.to_owned()), |refusal| refusal.item(&self.path))])
+            }
             (Err(error), Origin::Found) => Ok(vec![Item::unread(&self.path, None, self.reason(&error))]),
             (items, _) => items.map(Option::unwrap_or_default),
         }
@@ -192,7 +202,7 @@ impl File {
         if is_named && is_complete {
             return items;
         }
-        let sums = Self::new(self.path.with_extension("sum"), Origin::Found).items_from(open).unwrap_or_default();
+        let sums = Self::new(self.path.with_extension("sum"), Origin::Found, self.boundary.clone()).items_from(open).unwrap_or_default();
         let sums: Vec<_> = sums.into_iter().filter(|item| item.entry.unread.is_none() || item.entry.line.is_some()).collect();
         let summed: std::collections::HashSet<_> = sums.iter().filter_map(|item| item.entry.purl.as_ref()).collect();
         items.retain(|item| item.entry.purl.as_ref().is_none_or(|purl| !summed.contains(purl)));
@@ -204,7 +214,7 @@ impl File {
     }
 
     fn beside(&self, name: &str) -> Self {
-        Self::new(self.path.with_file_name(name), Origin::Found)
+        Self::new(self.path.with_file_name(name), Origin::Found, self.boundary.clone())
     }
 
     fn reason(&self, error: &ProjectError) -> String {

@@ -1,16 +1,17 @@
 //! Searches folders for dependency files. Implements `docs/spec/cli.md`, section "Files and folders".
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::io;
 use std::path::{Path, PathBuf};
 
 use ignore::gitignore::{Gitignore, GitignoreBuilder};
 use ignore::{DirEntry, WalkBuilder};
 use quorate_lockfile::project::{NAMES, Open};
 
-use crate::actions::{ActionFile, ActionSource};
+use crate::actions::{ActionFile, ActionSource, repository_of};
+use crate::boundary::Boundary;
 use crate::manifest::{comparable, mentions, required};
 use crate::names::{Family, Kind, is_no_project, kind};
+use crate::read::is_missing;
 use crate::tracked::Tracked;
 use crate::{File, Origin, open_regular, workspace};
 
@@ -88,6 +89,7 @@ pub(crate) struct Root {
     /// The patterns of `--exclude`. `None` if the path is not a folder.
     pub(crate) excluded: Option<Gitignore>,
     patterns: Vec<String>,
+    boundary: Boundary,
     is_default: bool,
     includes_actions: bool,
 }
@@ -100,15 +102,24 @@ impl Root {
             patterns.build()
         };
         let matcher = path.is_dir().then(patterns).transpose().map_err(SearchError::Pattern)?;
-        Ok(Self { path: path.to_owned(), excluded: matcher, patterns: excluded.to_vec(), is_default: false, includes_actions: false })
+        Ok(Self {
+            path: path.to_owned(),
+            excluded: matcher,
+            patterns: excluded.to_vec(),
+            boundary: Boundary::around(path),
+            is_default: false,
+            includes_actions: false,
+        })
     }
 
     /// Its files in the working tree.
     pub(crate) fn files(&self) -> Vec<File> {
         let Some(excluded) = &self.excluded else {
-            let members = workspace::files(&self.path, &open_regular).into_iter().map(|path| File::new(path, Origin::Found));
-            let actions = ActionFile::of_named(&self.path).map(|kind| self.action_source(kind));
-            return [File { path: self.path.clone(), origin: Origin::Named, actions }].into_iter().chain(members).collect();
+            let file = |path, origin| File::new(path, origin, self.boundary.clone());
+            let open = |path: &Path| if path == self.path { open_regular(path) } else { self.boundary.open(path) };
+            let members = workspace::files(&self.path, &open).into_iter().map(|path| file(path, Origin::Found));
+            let workflow = ActionFile::of_named(&self.path).map(|kind| self.with_actions(&self.path, Origin::Named, kind));
+            return [workflow.unwrap_or_else(|| file(self.path.clone(), Origin::Named))].into_iter().chain(members).collect();
         };
         let Walk { mut found, checkouts } = walk(&self.path, excluded.clone(), Skip::Ignored);
         found.extend(self.usual().filter(|path| path.exists()));
@@ -122,8 +133,8 @@ impl Root {
             }
         }
         let maybe_tracked = maybe_tracked.into_iter().filter(|path| self.wants(path) && !found.contains(path));
-        let mut files = self.files_among(&found, &open_regular);
-        files.extend(maybe_tracked.map(|path| File::new(path, Origin::Unreadable(MAYBE_TRACKED))));
+        let mut files = self.files_among(&found, &|path| self.boundary.open(path));
+        files.extend(maybe_tracked.map(|path| File::new(path, Origin::Unreadable(MAYBE_TRACKED), self.boundary.clone())));
         files
     }
 
@@ -131,11 +142,8 @@ impl Root {
     pub(crate) fn files_among(&self, found: &BTreeSet<PathBuf>, open: Open<'_>) -> Vec<File> {
         // A workflow can have the name of a dependency file, and is then read as both.
         let others = found.iter().filter(|path| kind(path).is_some() || ActionFile::by_path(path).is_none());
-        let mut files = sorted_out(&others.cloned().collect(), open);
-        for path in found {
-            let actions = self.action_file(path).map(|kind| self.action_source(kind));
-            files.extend(actions.is_some().then(|| File { path: path.clone(), origin: Origin::Found, actions }));
-        }
+        let mut files = sorted_out(&others.cloned().collect(), open, &self.boundary);
+        files.extend(found.iter().filter_map(|path| Some(self.with_actions(path, Origin::Found, self.action_file(path)?))));
         files
     }
 
@@ -143,8 +151,10 @@ impl Root {
         self.includes_actions.then(|| ActionFile::of_found(path, &self.path))?
     }
 
-    fn action_source(&self, kind: ActionFile) -> ActionSource {
-        ActionSource { kind, root: self.path.clone(), excluded: self.patterns.clone() }
+    /// Returns a workflow or manifest. Its project begins where its local paths do, also without a checkout.
+    fn with_actions(&self, path: &Path, origin: Origin, kind: ActionFile) -> File {
+        let actions = Some(ActionSource { kind, root: self.path.clone(), excluded: self.patterns.clone() });
+        File { path: path.to_owned(), origin, boundary: Boundary::around(&repository_of(path)), actions }
     }
 
     /// Adds the dependency files that git tracks below a directory of this root, and returns the submodules below it. Returns `None` if
@@ -196,8 +206,7 @@ impl Root {
 
 /// Whether a tracked file is still in the working tree. A file that cannot be inspected counts, so that the report can say why.
 fn is_file_or_unknown(path: &Path) -> bool {
-    let is_gone = |error: io::Error| matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::NotADirectory);
-    !path.symlink_metadata().is_err_and(is_gone) && !path.is_dir()
+    !path.symlink_metadata().is_err_and(|error| is_missing(&error)) && !path.is_dir()
 }
 
 /// What a walk leaves out.
@@ -262,7 +271,7 @@ struct Locks<'p> {
 }
 
 /// Leaves out the files that a lock file stands for, and adds the members of Go workspaces in other folders.
-fn sorted_out(paths: &BTreeSet<PathBuf>, open: Open<'_>) -> Vec<File> {
+fn sorted_out(paths: &BTreeSet<PathBuf>, open: Open<'_>, boundary: &Boundary) -> Vec<File> {
     let mut locks = Locks { open, paths: BTreeMap::new(), last: None };
     for path in paths {
         let Some(Kind::Lock(Some(family))) = kind(path) else { continue };
@@ -278,9 +287,11 @@ fn sorted_out(paths: &BTreeSet<PathBuf>, open: Open<'_>) -> Vec<File> {
         None => Some(Origin::Unreadable("the folder cannot be listed")),
     };
     let origins = paths.iter().map(PathBuf::as_path).map(origin);
-    let files = paths.iter().zip(origins).filter_map(|(path, origin)| Some(File::new(path.clone(), origin?)));
-    let members = paths.iter().flat_map(|path| workspace::files_outside(path, open));
-    files.chain(members.map(|path| File::new(path, Origin::Found))).collect()
+    let files = paths.iter().zip(origins).filter_map(|(path, origin)| Some(File::new(path.clone(), origin?, boundary.of_found(path))));
+    let members = paths.iter().flat_map(|path| {
+        workspace::files_outside(path, open).into_iter().map(|member| File::new(member, Origin::Found, boundary.of_found(path)))
+    });
+    files.chain(members).collect()
 }
 
 /// `requirements/base.txt` and `gradle/dependency-locks/compile.lockfile` belong to a folder above their own.

@@ -1,7 +1,9 @@
 //! The changes of dependency files since a revision, in real git repositories.
-#![expect(clippy::unwrap_used, reason = "tests")]
+#![expect(clippy::unwrap_used, clippy::disallowed_methods, reason = "tests, which start programs of their own choice")]
 
 mod actions;
+#[cfg(unix)]
+mod boundary;
 mod history;
 mod patches;
 mod tracked;
@@ -335,7 +337,7 @@ fn a_link_is_followed_as_it_was_at_the_revision() {
     assert_eq!(repository.changed("requirements.txt"), ["a 1>2"]);
     link(&outside.path("pins"));
     repository.commit();
-    assert_eq!(repository.changed(""), ["b >1"]);
+    assert_eq!(repository.changed(""), ["unread requirements.txt"]);
 }
 
 #[test]
