@@ -73,6 +73,8 @@ impl WorkflowCargo {
             folders: self.folders(),
             tools: Mode::ReadWrite,
         };
-        Inputs::served(&proxy, build_dir, Phase::Fetch, &build_dir.run(task).await?)
+        let served = Inputs::served(&proxy, build_dir, Phase::Fetch, &build_dir.run(task).await?)?;
+        // These crates are tools of the workflow, so an index without dates is no assist of the build.
+        Ok(Inputs { unfiltered: Vec::new(), ..served })
     }
 }
