@@ -18,7 +18,7 @@ use quorate_proto::{Digest, NodeId, OperatorId, Timestamp};
 use quorate_tally::history::Past;
 use quorate_tally::record::owners;
 use quorate_tally::share::Kind;
-use quorate_tally::{Engine, State, Verdict};
+use quorate_tally::{State, TallyVersion, Verdict};
 use quorate_tlog::Entry;
 use quorate_tlog::tile::TILE_WIDTH;
 
@@ -428,7 +428,7 @@ impl<'s> Batch<'s> {
 
     /// Notes operators whose vote was proven to be their own. Verdicts by unknown rules do not count: their grades may differ.
     fn note_owners(&mut self, leaf: u64, verdict: &Verdict) -> Result<(), StoreError> {
-        for operator in owners(verdict).filter(|_| Engine::named(&verdict.engine).is_some()) {
+        for operator in owners(verdict).filter(|_| TallyVersion::named(&verdict.engine).is_some()) {
             let key = rows::owner(operator);
             if !self.rows.contains(&key)? {
                 self.rows.put(key, leaf.to_be_bytes().to_vec());

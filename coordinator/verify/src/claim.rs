@@ -18,7 +18,7 @@ use quorate_proto::{ArtifactId, Digest, Timestamp};
 use quorate_report::text::with_causes;
 use quorate_tally::ballot::Ballot;
 use quorate_tally::summary::VERDICT_ENVELOPE_BYTES_MAX;
-use quorate_tally::{Circumstances, Confirmation, Engine, Flag, History, Policy, State, Verdict, VerdictSummary, tally_as_of};
+use quorate_tally::{Circumstances, Confirmation, Flag, History, Policy, State, TallyVersion, Verdict, VerdictSummary, tally_as_of};
 use quorate_tlog::proof::ProofError;
 use quorate_tlog::{Hash, TlogProof, leaf_hash};
 
@@ -188,7 +188,7 @@ pub(crate) struct Basis<'a> {
 pub(crate) fn check_opinion(verdict: &Verdict, known: &[Basis<'_>]) -> Opinion {
     // Later versions of the rules cannot be applied here, so such a verdict is treated like one under an unknown
     // policy.
-    let engine = Engine::named(&verdict.engine);
+    let engine = TallyVersion::named(&verdict.engine);
     let basis = known.iter().find(|basis| basis.policy.digest() == verdict.policy).zip(engine);
     let given = |digest: &Digest| known.iter().all(|basis| basis.evidence.was_given(digest));
     let withheld = verdict.rests_on().iter().filter(|digest| !given(digest)).count();
@@ -264,7 +264,7 @@ fn claimed_equivocations(verdict: &Verdict, evidence: &Evidence) -> Vec<Equivoca
 
 /// Recomputes a verdict from the evidence that it names, for the time and by the rules that it names. Flags and history are not
 /// compared, since they depend on evidence that the verdict does not name.
-fn recompute(verdict: &Verdict, basis: Basis<'_>, engine: Engine) -> VerdictCheck {
+fn recompute(verdict: &Verdict, basis: Basis<'_>, engine: TallyVersion) -> VerdictCheck {
     let named = verdict.rests_on();
     let evidence = NamedEvidence::of(verdict, basis);
     let circumstances = evidence.circumstances(verdict.as_of);

@@ -26,7 +26,7 @@ use quorate_proto::witness_check::WitnessCheck;
 use quorate_proto::{ArtifactId, ArtifactSlot, Digest, NodeId, OperatorId, Timestamp};
 use quorate_tally::drills::{self, Drilled, Void};
 use quorate_tally::record::{Ownership, Record, owners};
-use quorate_tally::{ENGINE, Engine, Mark, Policy, Verdict, VerdictSummary};
+use quorate_tally::{ENGINE, Mark, Policy, TallyVersion, Verdict, VerdictSummary};
 use quorate_tlog::bundle::ENTRY_BYTES_MAX;
 use quorate_tlog::tree::TreeFull;
 use quorate_tlog::{Entry as LogEntry, MemoryTiles, Tree, TreeHead, VerifierKey};
@@ -330,7 +330,7 @@ impl Audit {
         let slot = self.store.slot(&verdict.artifact.slot);
         // Before the rules are compared: verdicts by other rules belong to the history as well.
         self.inputs.packages.take(leaf, slot, &verdict);
-        if Engine::named(&verdict.engine).is_none() {
+        if TallyVersion::named(&verdict.engine).is_none() {
             return Ok(self.of_another_engine(&verdict.engine)?);
         }
         let policy = self.inputs.policies.get(&verdict.policy).ok_or("a verdict under a policy that is not in the log before it")?;
@@ -342,7 +342,7 @@ impl Audit {
         let by = |engine| self.inputs.recompute(&counted, policy, &verdict, summary.log_size, engine);
         // Nearly every verdict is the one that this release would log, so one tally is enough for it.
         if by(None) != verdict {
-            let recomputed = by(Engine::named(&verdict.engine));
+            let recomputed = by(TallyVersion::named(&verdict.engine));
             if recomputed != verdict {
                 return Err(contradiction(&verdict, &recomputed).into());
             }

@@ -8,7 +8,9 @@ use quorate_proto::feed::EquivocationProof;
 use quorate_proto::{ArtifactId, ArtifactSlot, Digest, Timestamp};
 use quorate_tally::ballot::Ballot;
 use quorate_tally::drills::Drills;
-use quorate_tally::{Circumstances, Confirmation, Declarations, Engine, Mark, OutsideResults, Policy, State, Verdict, marks, tally_as_of};
+use quorate_tally::{
+    Circumstances, Confirmation, Declarations, Mark, OutsideResults, Policy, State, TallyVersion, Verdict, marks, tally_as_of,
+};
 
 use super::history::PackageVerdicts;
 use super::store::SlotEntries;
@@ -32,7 +34,7 @@ pub(super) struct TallyInputs {
 #[derive(Clone, Copy)]
 struct Extent {
     /// The version of the rules. Without one, those that a new verdict follows.
-    engine: Option<Engine>,
+    engine: Option<TallyVersion>,
     /// Size of the log for feed entries, and for verdicts on other releases.
     entries: u64,
     /// Size of the log for triggers.
@@ -75,7 +77,7 @@ impl TallyInputs {
         policy: &Policy,
         verdict: &Verdict,
         size: u64,
-        engine: Option<Engine>,
+        engine: Option<TallyVersion>,
     ) -> Verdict {
         let called = |operator| verdict.votes.iter().any(|vote| vote.operator == operator && vote.ballot == Ballot::Equivocated);
         let known = self.proofs.iter().filter(|(leaf, proof)| *leaf < size || called(proof.operator()));

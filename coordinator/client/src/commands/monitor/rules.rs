@@ -6,13 +6,13 @@
 use std::collections::BTreeMap;
 
 use quorate_proto::{ArtifactId, Timestamp};
-use quorate_tally::{Engine, Policy, Verdict, Verifier};
+use quorate_tally::{Policy, TallyVersion, Verdict, Verifier};
 
 /// What a log shows about the rules that its coordinator uses.
 #[derive(Default)]
 pub(super) struct RulesInUse {
     /// The newest rules that the coordinator is known to have.
-    shown: Option<Engine>,
+    shown: Option<TallyVersion>,
     /// Verdicts in force to which the newest rules give another answer, each with its entry.
     pub(super) outdated: BTreeMap<ArtifactId, (u64, String)>,
 }
@@ -20,20 +20,20 @@ pub(super) struct RulesInUse {
 impl RulesInUse {
     /// Notes that the coordinator made a verdict by these rules under this policy.
     pub(super) fn note(&mut self, verdict: &Verdict, policy: &Policy) {
-        self.shown = self.shown.max(Engine::named(&verdict.engine)).max(Some(Engine::earliest_for(policy)));
+        self.shown = self.shown.max(TallyVersion::named(&verdict.engine)).max(Some(TallyVersion::earliest_for(policy)));
         self.outdated.remove(&verdict.artifact);
     }
 
     /// Compares a verdict that follows from its own rules with what `by` gives under later ones. Returns the violation, if no rules
     /// that the coordinator can have give it.
-    pub(super) fn check(&mut self, leaf: u64, verdict: &Verdict, by: impl Fn(Engine) -> Verdict) -> Result<(), String> {
-        let newest = by(Engine::NEWEST);
+    pub(super) fn check(&mut self, leaf: u64, verdict: &Verdict, by: impl Fn(TallyVersion) -> Verdict) -> Result<(), String> {
+        let newest = by(TallyVersion::NEWEST);
         let other = if newest.state == verdict.state { " with other details" } else { "" };
         let says = format!(
             "the verdict on {} says `{}` by `{}`, but `{}` gives `{}`{other}",
             verdict.artifact.slot.file, verdict.state, verdict.engine, newest.engine, newest.state
         );
-        if !Engine::ALL.into_iter().any(|engine| Some(engine) >= self.shown && content(&by(engine)) == content(verdict)) {
+        if !TallyVersion::ALL.iter().copied().any(|engine| Some(engine) >= self.shown && content(&by(engine)) == content(verdict)) {
             return Err(says);
         }
         let answer =

@@ -18,7 +18,7 @@ use quorate_registries::cache::limit::{FACTS_LIFETIME, FACTS_PREFIX};
 use quorate_registries::cache::{Cache, Currency, Reuse};
 use quorate_registries::secret::redacted;
 use quorate_report::Commits;
-use quorate_tally::Engine;
+use quorate_tally::TallyVersion;
 use serde::{Deserialize, Serialize};
 
 use super::findings::{Evidence, Method};
@@ -93,7 +93,7 @@ impl FactCache {
     pub(crate) fn open(cache: &Cache, project: &Project, sources: &SourceOptions) -> anyhow::Result<Self> {
         // Builds between two releases have the same version, but hardly ever the same size.
         let program_bytes = std::env::current_exe().and_then(std::fs::metadata).map_or(0, |metadata| metadata.len());
-        let program = format!("{FORMAT} {} {} {program_bytes}", Engine::NEWEST.name(), env!("CARGO_PKG_VERSION"));
+        let program = format!("{FORMAT} {} {} {program_bytes}", TallyVersion::NEWEST.name(), env!("CARGO_PKG_VERSION"));
         let variables = REGISTRY_VARIABLES.map(|name| std::env::var(name).ok().map(|value| redacted(&value)));
         let context = format!("{program} {} {variables:?} {:?}", sources.inspection_settings()?, project.advice.accepted_moves());
         Ok(Self {
