@@ -15,7 +15,7 @@ pub mod commits;
 pub mod go;
 pub mod package;
 pub mod settled;
-pub(crate) mod subject;
+pub mod subject;
 
 use quorate_proto::track_record::{Departure, DepartureKind, TrackRecord, Weight};
 

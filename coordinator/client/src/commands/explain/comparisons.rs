@@ -2,9 +2,7 @@
 
 use std::fmt::Write as _;
 
-use quorate_proto::action::reworded;
 use quorate_proto::source_comparison::{ComparisonFindings, VerifiedComparison};
-use quorate_proto::track_record::TrackRecord;
 use quorate_proto::{Digest, NodeId, OperatorId, Purl, Timestamp};
 use quorate_report::text::{Paint, Tone, plain, short};
 use quorate_tally::comparisons::{ComparisonAnswer, ComparisonVerdict};
@@ -104,7 +102,7 @@ fn add_findings(text: &mut String, findings: &ComparisonFindings, package: &Purl
             line(text, "  files", &format!("{} {status}, such as {}", list.count, paths.join(", ")));
         }
     }
-    for signal in account.track_record.iter().flat_map(TrackRecord::clauses) {
-        line(text, "  signal", &plain(&reworded(package, &signal)));
+    for signal in account.track_record.iter().flat_map(|record| record.clauses_about(package)) {
+        line(text, "  signal", &plain(&signal));
     }
 }

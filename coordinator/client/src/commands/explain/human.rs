@@ -6,7 +6,6 @@ use std::fmt::Write as _;
 use quorate_normalize::Detail;
 use quorate_proto::Purl;
 use quorate_proto::account::{Account, Effect, Origins};
-use quorate_proto::action::reworded;
 use quorate_proto::comparison::{DifferenceClass, Executable, PassUse};
 use quorate_proto::result::{Outcome, RebuildResult, Source};
 use quorate_proto::track_record::{DEPARTURES_LISTED_MAX, PEOPLE_LISTED_MAX, Weight};
@@ -93,7 +92,7 @@ fn departures(departures: &[SharedDeparture<'_>], package: &Purl, paint: Paint) 
     let mut text = if departures.is_empty() { String::new() } else { "\nrisk signals\n".to_owned() };
     for SharedDeparture { departure, operators } in departures.iter().take(DEPARTURES_LISTED_MAX) {
         let (tone, weight) = if departure.weight == Weight::Downgraded { (Tone::Bad, "downgrade") } else { (Tone::Unsure, "review") };
-        let head = format!("{weight:<11} {}", sentence(&reworded(package, &departure.clause())));
+        let head = format!("{weight:<11} {}", sentence(&departure.clause_about(package)));
         let _ = writeln!(text, "  {}  ({})", paint.tone(tone, &head), names(operators));
     }
     if departures.len() > DEPARTURES_LISTED_MAX {

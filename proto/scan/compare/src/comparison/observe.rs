@@ -409,7 +409,8 @@ impl<'a> Package<'a> {
 
 /// Returns the name of the new dependency whose install script has caused `signal`, if that is its cause.
 fn dependency_with_script<'h>(signal: &Departure, history: &'h PackageHistory) -> Option<&'h str> {
-    let is_cause = |name: &str, script: &str| signal.clone().about(&format!("{name} ({script})")) == *signal;
+    let is_cause =
+        |name: &str, script: &str| signal.clone().about(&quorate_rules::signals::subject::dependency_script(name, script)) == *signal;
     let mut dependencies = history.dependencies.iter().filter(|_| signal.kind == DepartureKind::DependencyScript);
     dependencies.find(|(name, facts)| facts.install_scripts.iter().any(|script| is_cause(name, script))).map(|(name, _)| name.as_str())
 }

@@ -35,7 +35,8 @@ async fn read(mut git: Command) -> Vec<(String, String)> {
     listed.split('\0').filter_map(|entry| entry.split_once('\n')).map(|(name, value)| (name.to_owned(), value.to_owned())).collect()
 }
 
-#[cfg(all(test, unix))]
+#[cfg(unix)]
+#[cfg(test)]
 mod tests {
     #![expect(clippy::unwrap_used, reason = "tests")]
     use super::*;

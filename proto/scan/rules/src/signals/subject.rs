@@ -21,7 +21,7 @@ pub(super) fn field_in(name: &str, path: &str) -> String {
 }
 
 /// Returns the subject for an install script of a dependency.
-pub(super) fn dependency_script(dependency: &str, script: &str) -> String {
+pub fn dependency_script(dependency: &str, script: &str) -> String {
     format!("{dependency} ({script})")
 }
 

@@ -1,6 +1,6 @@
 //! The members `review` and `look` of a row: a package's risk signals, its commits, and the diffs that no source explains.
 
-use quorate_inspect::registry::go::UNREAD_HISTORY;
+use quorate_inspect::registry::go::{UNREAD_HISTORY, has_unread_history};
 use quorate_proto::account::{MemberDiff, Report};
 use quorate_proto::result::Outcome as Built;
 use quorate_report::{AcceptedBy, Look, Outcome, Review};
@@ -17,11 +17,11 @@ pub(super) fn of(decided: &Decided<'_>, mode: Mode) -> Review {
     let clauses = |file: &CheckedFile| Some(file.account()?.track_record.as_ref()?.clauses_about(&file.conclusion.artifact.slot.package));
     let mut departures: Vec<_> = facts.files.iter().filter_map(clauses).flatten().collect();
     departures.dedup();
-    let mut sources = evidence().filter_map(|one| one.source.as_ref()?.evidence.as_deref());
+    let mut sources = evidence().filter_map(|one| one.source.as_ref());
     let unchecked = if facts.entry().patched {
         Some("the project patches it, and the patch was not examined")
     } else {
-        sources.any(|evidence| evidence.contains(UNREAD_HISTORY)).then_some(UNREAD_HISTORY)
+        sources.any(has_unread_history).then_some(UNREAD_HISTORY)
     };
     Review {
         departures,

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use quorate_inspect::comparison::account::ONLY_INDEXED;
+use quorate_inspect::comparison::account::is_only_indexed;
 use quorate_inspect::inspector::changes::{FileOrigin, FileStatus};
 use quorate_proto::Timestamp;
 use quorate_proto::account::{Account, Conclusion};
@@ -131,7 +131,7 @@ fn accusation(file: &CheckedFile) -> Option<Prose> {
 }
 
 fn unexplained_code(evidence: &Evidence, account: &Account) -> Prose {
-    if matches!(&evidence.outcome, Built::SourceUnavailable { summary } if summary == ONLY_INDEXED) {
+    if is_only_indexed(&evidence.outcome) {
         return Prose::new("The registry's metadata installs or runs something that the package's own manifest does not declare.");
     }
     let text = Prose::new("The package contains code that is not in its ");
