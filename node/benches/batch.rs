@@ -7,6 +7,7 @@
 //!
 //! At the end of a batch some workers have nothing left to do. *Occupied* is the share of the workers' time in which they
 //! had an artifact. The first figure divided by it tells how well a busy worker uses its time.
+#![expect(clippy::disallowed_methods, reason = "a benchmark starts programs of its own choice")]
 
 #[path = "audit/processor.rs"]
 mod processor;

@@ -4,6 +4,7 @@
 //! Each ecosystem begins with an empty cache, and writes the report for reviewers.
 //!
 //! Goals: the ten pass within 10 s, and no change takes under 0.3 s.
+#![expect(clippy::disallowed_methods, reason = "a benchmark starts programs of its own choice")]
 
 use std::collections::BTreeMap;
 use std::path::Path;

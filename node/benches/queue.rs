@@ -3,6 +3,7 @@
 //! Run `cargo bench -p quorate-node --bench queue`; numbers after `--` replace the lengths 100, 100,000 and 1,000,000. The index is
 //! a closed port, so each build fails at once. Goals: with 100,000 jobs builds begin as fast as with 100, each job takes less than
 //! 200 bytes, a job that a person asks for begins within a second, and SIGTERM ends the node within two seconds.
+#![expect(clippy::disallowed_methods, reason = "a benchmark starts programs of its own choice")]
 
 use std::fs;
 use std::io::{BufRead as _, BufReader};

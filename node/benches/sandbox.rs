@@ -2,6 +2,7 @@
 //! ratio of processor times, which is more reliable on a busy machine.
 //!
 //! Run `cargo bench -p quorate-node --bench sandbox`. Goal: at most 1.03 for commands that take over a second.
+#![expect(clippy::disallowed_methods, reason = "a benchmark starts programs of its own choice")]
 
 use std::collections::BTreeMap;
 use std::process::ExitCode;

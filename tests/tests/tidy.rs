@@ -33,6 +33,7 @@ const EDGES: &[(&str, &[&str])] = &[
     ("quorate-tlog", &["quorate-proto"]),
     ("quorate-gossip", &["quorate-proto"]),
     ("quorate-durable", &[]),
+    ("quorate-programs", &[]),
     ("quorate-listen", &["quorate-lockfile"]),
     ("quorate-postgres", &["quorate-lockfile"]),
     ("quorate-manual", &[]),
@@ -52,15 +53,27 @@ const EDGES: &[(&str, &[&str])] = &[
     ),
     ("quorate-provenance", &["quorate-proto"]),
     ("quorate-publishers", &["quorate-proto"]),
-    ("quorate-registries", &["quorate-proto", "quorate-durable", "quorate-lockfile", "quorate-provenance"]),
-    ("quorate-images", &["quorate-proto", "quorate-lockfile", "quorate-registries"]),
-    ("quorate-projects", &["quorate-proto", "quorate-lockfile"]),
-    ("quorate-audit", &["quorate-proto", "quorate-durable", "quorate-lockfile", "quorate-projects", "quorate-report", "quorate-tally"]),
+    ("quorate-registries", &["quorate-programs", "quorate-proto", "quorate-durable", "quorate-lockfile", "quorate-provenance"]),
+    ("quorate-images", &["quorate-programs", "quorate-proto", "quorate-lockfile", "quorate-registries"]),
+    ("quorate-projects", &["quorate-programs", "quorate-proto", "quorate-lockfile"]),
+    (
+        "quorate-audit",
+        &[
+            "quorate-programs",
+            "quorate-proto",
+            "quorate-durable",
+            "quorate-lockfile",
+            "quorate-projects",
+            "quorate-report",
+            "quorate-tally",
+        ],
+    ),
     ("quorate-traces", &[]),
     ("quorate-rules", &["quorate-proto", "quorate-lockfile", "quorate-normalize"]),
     (
         "quorate-inspect",
         &[
+            "quorate-programs",
             "quorate-proto",
             "quorate-lockfile",
             "quorate-normalize",
@@ -88,6 +101,7 @@ const EDGES: &[(&str, &[&str])] = &[
     (
         "quorate-engine",
         &[
+            "quorate-programs",
             "quorate-proto",
             "quorate-lockfile",
             "quorate-normalize",
@@ -101,6 +115,7 @@ const EDGES: &[(&str, &[&str])] = &[
     (
         "quorate-node",
         &[
+            "quorate-programs",
             "quorate-publishers",
             "quorate-audit",
             "quorate-engine",
@@ -161,6 +176,7 @@ const EDGES: &[(&str, &[&str])] = &[
     (
         "quorate-client",
         &[
+            "quorate-programs",
             "quorate-publishers",
             "quorate-audit",
             "quorate-durable",
@@ -335,6 +351,14 @@ fn assert_layered(src: &str, layers: &[&[&str]]) {
 #[test]
 fn modules_of_the_crates_in_coordinator_form_no_circle() {
     for src in ["coordinator/src", "coordinator/client/src", "coordinator/verify/src", "coordinator/gate/src"] {
+        let edges = circles(&modules(src));
+        assert!(edges.is_empty(), "{src}: these imports form a circle: {edges:?}");
+    }
+}
+
+#[test]
+fn modules_of_the_scan_the_rules_and_the_inspector_form_no_circle() {
+    for src in ["proto/scan/run/src", "proto/scan/rules/src", "proto/scan/compare/src"] {
         let edges = circles(&modules(src));
         assert!(edges.is_empty(), "{src}: these imports form a circle: {edges:?}");
     }

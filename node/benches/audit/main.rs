@@ -9,6 +9,7 @@
 //!
 //! Goals: the whole audit within 1.5 times the time of uv, and the first answer within a quarter of that and within 60 s. The audit is
 //! three times as fast as the peer's, a second run ends within 5 s, and nobody is accused.
+#![expect(clippy::disallowed_methods, reason = "a benchmark starts programs of its own choice")]
 
 mod processor;
 mod uv;

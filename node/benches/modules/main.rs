@@ -2,6 +2,7 @@
 //!
 //! Run `cargo bench -p quorate-node --bench modules -- LIST.json MIRROR_RULE`, with a list as for `quorate-node rebuild --list`. The peer
 //! needs Go. It is told the commit and the folder, and verifies nothing. Goals: a median under 100 ms, and faster than the peer.
+#![expect(clippy::disallowed_methods, reason = "a benchmark starts programs of its own choice")]
 
 use std::process::Command;
 use std::time::Instant;

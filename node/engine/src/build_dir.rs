@@ -14,6 +14,7 @@ use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 
 use quorate_proto::result::Phase;
+use quorate_registries::http::limiter::HostProblem;
 pub(crate) use quorate_rules::report::clip;
 
 use crate::sandbox::{self, Bind, Command, Exit, Finished, Limits, Mode, Network, Root, Sandbox, SandboxError, Violation};
@@ -138,6 +139,13 @@ pub enum BuildError {
     /// A file could not be read or written.
     #[error("cannot read or write the build's files")]
     Disk(#[from] io::Error),
+}
+
+impl BuildError {
+    /// Returns the problem of the registry that has caused this error in an interactive command.
+    pub fn host_problem(&self) -> Option<HostProblem> {
+        if let Self::Registry(text) = self { HostProblem::filed_under(text) } else { None }
+    }
 }
 
 impl From<Failure> for BuildError {

@@ -7,7 +7,6 @@
 use std::fmt::Write;
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 use std::time::Duration;
 
 use serde::Serialize;
@@ -154,7 +153,7 @@ pub fn render_json(findings: &[Finding]) -> String {
 }
 
 fn tool(need: &'static str, program: &Path, args: &[&str], package: &str, why: &'static str) -> Finding {
-    let found = match Command::new(program).args(args).env("RUST_BACKTRACE", "0").output() {
+    let found = match quorate_programs::command(program).and_then(|mut tool| tool.args(args).env("RUST_BACKTRACE", "0").output()) {
         Ok(output) if output.status.success() => Ok(first_line(&output.stdout)),
         Ok(output) => Err(format!("{} failed: {}", program.display(), last_line(&output.stderr))),
         Err(error) => Err(format!("{}: {error}", program.display())),
@@ -222,7 +221,10 @@ fn has_no_new_privileges() -> bool {
 
 /// What mmdebstrap needs if an ordinary user runs it: programs that map users, and ranges of users and groups to map.
 fn user_ranges() -> Finding {
-    let id = |option| Command::new("id").arg(option).output().map(|output| first_line(&output.stdout)).unwrap_or_default();
+    let id = |option| {
+        let output = quorate_programs::command("id").and_then(|mut id| id.arg(option).output());
+        output.map(|output| first_line(&output.stdout)).unwrap_or_default()
+    };
     let (name, number) = (id("-un"), id("-u"));
     let has_range = |file: &&str| {
         let owners = fs::read_to_string(file).unwrap_or_default();

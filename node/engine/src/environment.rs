@@ -116,7 +116,7 @@ impl Python {
 
     /// Finds the interpreter behind the command `python`.
     pub async fn detect(python: &Path) -> Result<Self, EnvironmentError> {
-        let answer = output(Command::new(python).args(["-I", "-c", ASK_PYTHON]), python).await?;
+        let answer = output(python, &["-I", "-c", ASK_PYTHON]).await?;
         Self::from_answer(&answer).map_err(|message| EnvironmentError::Failed { program: python.display().to_string(), message })
     }
 
@@ -147,9 +147,11 @@ impl Host {
     }
 }
 
-async fn output(command: &mut Command, program: &Path) -> Result<String, EnvironmentError> {
+async fn output(program: &Path, args: &[&str]) -> Result<String, EnvironmentError> {
+    let run =
+        async { Command::from(quorate_programs::command(program)?).args(args).stdin(Stdio::null()).kill_on_drop(true).output().await }
+            .await;
     let program = program.display().to_string();
-    let run = command.stdin(Stdio::null()).kill_on_drop(true).output().await;
     let output = run.map_err(|source| EnvironmentError::Run { program: program.clone(), source })?;
     if output.status.success() {
         return Ok(String::from_utf8_lossy(&output.stdout).into_owned());

@@ -17,9 +17,10 @@ use axum::http::StatusCode;
 use axum::middleware::{self, Next};
 use axum::response::{IntoResponse, Response};
 use futures::stream;
-pub(crate) use quorate_inspect::error::describe;
+use quorate_inspect::error::host_problem;
 use quorate_proto::{Digest, FileName};
 use quorate_registries::cache::Cache;
+use quorate_registries::http::limiter::HostProblem;
 use quorate_registries::traffic;
 use quorate_registries::{Http, RegistryError};
 use tokio::io::AsyncReadExt as _;
@@ -222,6 +223,7 @@ impl Recorder {
     pub fn failed(&self, project: &str, error: &ServeError) -> Response {
         let mut reason = describe(error);
         clip(&mut reason, FAILURE_BYTES_MAX);
+        file_under(&reason, if let ServeError::Registry(error) = error { error.host_problem() } else { None });
         let failed = Failed { reason, hope: error.hope() };
         self.log().served.failures.entry(project.to_owned()).or_insert(failed);
         error.status().into_response()
@@ -310,7 +312,24 @@ pub fn blame<'a>(failures: impl Iterator<Item = &'a Failed>) -> Option<BuildErro
     match passing.iter().all(|failed| failed.hope == Hope::Soon) {
         _ if passing.is_empty() => None,
         true => Some(BuildError::Contradiction(reasons)),
-        false => Some(BuildError::Registry(reasons)),
+        false => {
+            file_under(&reasons, passing.iter().find_map(|failed| HostProblem::filed_under(&failed.reason)));
+            Some(BuildError::Registry(reasons))
+        }
+    }
+}
+
+/// Formats an error with all of its causes on one line.
+pub(crate) fn describe(error: &(dyn std::error::Error + 'static)) -> String {
+    let text = quorate_inspect::error::describe(error);
+    file_under(&text, host_problem(error));
+    text
+}
+
+/// Keeps the problem of a host for [`BuildError::host_problem`], because that error holds only text.
+fn file_under(text: &str, problem: Option<HostProblem>) {
+    if let Some(problem) = problem {
+        problem.file_under(text);
     }
 }
 

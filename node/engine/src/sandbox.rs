@@ -14,6 +14,7 @@
 //! 2. `bwrap`: makes the namespaces and starts the third stage inside.
 //! 3. `sandbox-init init`, process 1 inside: starts the command, relays its connections, collects dead
 //!    processes and reports. Nothing inside can signal, trace or outlive it.
+#![expect(clippy::disallowed_methods, reason = "the stages start each other by paths that are fixed when the sandbox is opened")]
 
 mod argv;
 mod cgroup;
@@ -365,8 +366,5 @@ impl Sandbox {
 }
 
 pub(crate) fn find_in_path(program: &str) -> Option<PathBuf> {
-    let path = std::env::var_os("PATH")?;
-    std::env::split_paths(&path)
-        .map(|dir| dir.join(program))
-        .find(|candidate| rustix::fs::access(candidate, rustix::fs::Access::EXEC_OK).is_ok() && candidate.is_file())
+    quorate_programs::find(program).ok()
 }

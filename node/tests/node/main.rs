@@ -1,5 +1,5 @@
 //! The node and its rebuild engine, tested from outside. All suites share one binary, which is linked once.
-#![expect(clippy::unwrap_used, reason = "tests")]
+#![expect(clippy::unwrap_used, clippy::disallowed_methods, reason = "tests, which start programs of their own choice")]
 
 mod counted;
 mod crates;

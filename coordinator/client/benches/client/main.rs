@@ -11,6 +11,7 @@
     unreachable_pub,
     missing_docs,
     clippy::unwrap_used,
+    clippy::disallowed_methods,
     clippy::cast_precision_loss,
     reason = "benchmark"
 )]

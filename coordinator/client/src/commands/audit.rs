@@ -7,7 +7,6 @@ mod index;
 mod times;
 
 use std::path::PathBuf;
-use std::process::Command;
 
 use anyhow::Context as _;
 use futures::future::LocalBoxFuture;
@@ -15,7 +14,6 @@ use quorate_audit::{AuditOptions, Installed};
 use quorate_lockfile::project::{self, Item, Project};
 use quorate_lockfile::target::Names;
 use quorate_lockfile::{Entry, Reading};
-use quorate_registries::platform;
 use quorate_report::text::{Paint, json_line, visible};
 use quorate_report::{Report, RowState};
 use quorate_scan::collect::verdicts::{VerdictSource, Verdicts};
@@ -228,7 +226,8 @@ fn installed(installer: Installer) -> anyhow::Result<(PathBuf, Reading)> {
         Installer::Npm => ("npm", &["ls", "--all", "--json", "--include=dev", "--include=optional", "--include=peer"]),
         Installer::Dpkg => ("dpkg-query", &["-W", "-f", "${binary:Package}\t${Version}\tSource: ${source:Package} (${source:Version})\n"]),
     };
-    let output = Command::new(platform::program(program)).args(arguments).output().with_context(|| format!("running `{program}`"))?;
+    let output = quorate_programs::in_current_directory(program).and_then(|mut client| client.args(arguments).output());
+    let output = output.with_context(|| format!("running `{program}`"))?;
     // npm prints the list and fails if one package lacks another.
     let has_failed = !output.status.success() && (output.stdout.is_empty() || program != "npm");
     anyhow::ensure!(!has_failed, "`{program}` failed: {}", String::from_utf8_lossy(&output.stderr).trim());

@@ -150,9 +150,8 @@ pub(super) fn rebuild(node: Option<PathBuf>) -> Rebuild {
 }
 
 fn enqueue(folder: &Path, release: &Purl) {
-    let mut command = std::process::Command::new("quorate-node");
-    command.args(["enqueue", &release.to_string(), "--dir"]).arg(folder);
-    match command.output() {
+    let node = quorate_programs::in_current_directory("quorate-node");
+    match node.and_then(|mut node| node.args(["enqueue", &release.to_string(), "--dir"]).arg(folder).output()) {
         Ok(output) if output.status.success() => tracing::info!(%release, "your node rebuilds this"),
         Ok(output) => tracing::warn!(%release, "`quorate-node enqueue` failed: {}", String::from_utf8_lossy(&output.stderr).trim()),
         Err(error) => tracing::warn!(%release, "`quorate-node` cannot be started: {error}"),

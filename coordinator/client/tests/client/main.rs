@@ -1,5 +1,6 @@
 //! The real binary against real statements: five operators with real keys, a real log, and a
 //! coordinator that can be made to lie in every way that this file could think of.
+#![expect(clippy::disallowed_methods, reason = "tests, which start programs of their own choice")]
 
 mod action_incidents;
 mod admission;

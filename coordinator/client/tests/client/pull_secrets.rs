@@ -269,7 +269,7 @@ fn a_credential_helper_is_asked_again_when_its_token_has_changed() {
     let world = &scene.network.world;
     world.file("config.json", json!({ "credHelpers": { &scene.registry: "cloud" } }).to_string().as_bytes());
     let script = r#"#!/bin/sh
-[ "$1 $(cat)" = "get REGISTRY" ] && printf '{"Username": "shop", "Secret": "%s"}' "$(cat issued)"
+[ "$1 $(cat)" = "get REGISTRY" ] && printf '{"Username": "shop", "Secret": "%s"}' "$(cat "${0%/*}/issued")"
 "#;
     world.file("docker-credential-cloud", script.replace("REGISTRY", &scene.registry).as_bytes());
     std::fs::set_permissions(world.path("docker-credential-cloud"), std::fs::Permissions::from_mode(0o755)).expect("changed");

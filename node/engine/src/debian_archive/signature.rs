@@ -41,7 +41,7 @@ pub enum SignatureError {
 pub async fn signed_text(path: &Path, keyring: &Path) -> Result<String, SignatureError> {
     let binary = without_armour(keyring).map_err(SignatureError::Host)?;
     let text = NamedTempFile::new().map_err(SignatureError::Host)?;
-    let mut command = Command::new("gpgv");
+    let mut command = Command::from(quorate_programs::in_current_directory("gpgv").map_err(SignatureError::Host)?);
     command.arg("--keyring").arg(binary.as_ref().map_or(keyring, NamedTempFile::path));
     command.args(["--status-fd", "1", "--output"]).arg(text.path()).arg(path);
     let output = command.env("LC_ALL", "C").stdin(Stdio::null()).kill_on_drop(true).output().await.map_err(SignatureError::Host)?;

@@ -4,7 +4,6 @@
 
 use std::fs;
 use std::path::Path;
-use std::process::{Command, Stdio};
 
 /// A step of the sandbox that can be forbidden.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -56,7 +55,8 @@ pub(super) fn forbidden(bwrap: &Path) -> Vec<Step> {
 }
 
 fn works(program: &Path, args: &[&str]) -> bool {
-    Command::new(program).args(args).stdout(Stdio::null()).stderr(Stdio::null()).status().is_ok_and(|status| status.success())
+    let output = quorate_programs::command(program).and_then(|mut command| command.args(args).output());
+    output.is_ok_and(|output| output.status.success())
 }
 
 /// Whether `AppArmor` restricts a process. Takes the profile as the kernel names it, such as `docker-default (enforce)`.

@@ -152,7 +152,8 @@ impl Ecosystem for Crates {
         laid_out: &LaidOut<Manifest>,
         attempt: &Attempt,
     ) -> Result<BuildPlan, BuildError> {
-        let failed = |error: &dyn std::error::Error| BuildError::from(Failure::found(Phase::Plan, crate::proxy::describe(error)));
+        let failed =
+            |error: &(dyn std::error::Error + 'static)| BuildError::from(Failure::found(Phase::Plan, crate::proxy::describe(error)));
         refuse_environment(&release.settings, "a crate")?;
         // A reviewed definition has priority over the plan's own choice.
         let defined = release.settings.get(&Field::Tool("cargo".to_owned())).and_then(|text| text.parse().ok());

@@ -12,7 +12,6 @@ use quorate_proto::format::{Format, FormatError};
 use quorate_proto::provenance::BLOB_BYTES_MAX;
 use quorate_proto::result::{Environment, EnvironmentClass};
 use serde::{Deserialize, Serialize};
-use tokio::process::Command;
 
 use super::{EnvironmentError, output};
 
@@ -132,10 +131,11 @@ pub(super) fn system(root: &Path) -> BTreeMap<String, String> {
 
 /// Every package installed below `root`.
 pub(super) async fn packages(root: &Path) -> Result<Vec<Package>, EnvironmentError> {
-    let mut command = Command::new("dpkg-query");
-    command.arg(format!("--admindir={}", root.join("var/lib/dpkg").display()));
-    command.args(["--show", "--showformat", "${db:Status-Abbrev}\t${Package}\t${Architecture}\t${Version}\n"]);
-    Ok(installed(&output(&mut command, Path::new("dpkg-query")).await?))
+    const FORMAT: &str = "${db:Status-Abbrev}\t${Package}\t${Architecture}\t${Version}\n";
+    let database = std::path::absolute(root.join("var/lib/dpkg"))
+        .map_err(|source| EnvironmentError::Run { program: "dpkg-query".to_owned(), source })?;
+    let args = [&format!("--admindir={}", database.display()), "--show", "--showformat", FORMAT];
+    Ok(installed(&output(Path::new("dpkg-query"), &args).await?))
 }
 
 /// The installed packages in an answer of `dpkg-query`.

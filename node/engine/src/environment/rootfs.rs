@@ -30,7 +30,7 @@ use super::inventory::{self, Inventory};
 use super::{EnvironmentError, clipped_tail};
 use crate::debian_archive::debian::Debian;
 use crate::proxy::FetchedFile;
-use crate::sandbox::{Scratch, find_in_path, remove_tree};
+use crate::sandbox::{Scratch, remove_tree};
 
 /// Part of every key. Increase it when roots are made in another way.
 const RECIPE: u32 = 1;
@@ -304,7 +304,7 @@ async fn unpack(request: &Request<'_>, dir: &Path, root: &Path, scratch: Option<
         Some(Ok(stream)) => stream,
         _ => return Err(RootfsError::Host { activity: "reading from mmdebstrap", source: io::ErrorKind::BrokenPipe.into() }),
     };
-    let mut tar = Command::new("tar");
+    let mut tar = tar()?;
     // Ordinary users cannot create device files. The sandbox has its own.
     tar.args(["--extract", "--numeric-owner", "--exclude=./dev/*", "--directory"]).arg(root);
     let mut tar = tar.stdin(stream).stdout(Stdio::null()).stderr(Stdio::piped()).kill_on_drop(true);
@@ -348,9 +348,13 @@ fn arguments(spec: &RootfsSpec) -> Result<Command, RootfsError> {
     Ok(command)
 }
 
+fn tar() -> Result<Command, RootfsError> {
+    quorate_programs::in_current_directory("tar").map(Command::from).map_err(RootfsError::host("starting tar"))
+}
+
 /// mmdebstrap, with only those environment variables that it needs to reach the archive.
 fn mmdebstrap() -> Result<Command, RootfsError> {
-    let mut command = Command::new(find_in_path("mmdebstrap").ok_or(RootfsError::NoMmdebstrap)?);
+    let mut command = Command::from(quorate_programs::in_current_directory("mmdebstrap").map_err(|_| RootfsError::NoMmdebstrap)?);
     command.args(["--mode=unshare", "--format=tar"]);
     command.env_clear().env("PATH", "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin").env("LC_ALL", "C.UTF-8");
     for passed in ["HOME", "TMPDIR", "http_proxy", "https_proxy", "no_proxy"] {

@@ -169,7 +169,13 @@ impl Task {
     /// Returns why the package has no result, if it has none.
     pub(super) fn failure(&self) -> Option<Failure> {
         let error = self.failure.as_ref()?;
-        let of_rebuild = |cause: &RebuildError| Failure::caused_by(error, is_outage(cause));
+        let of_rebuild = |cause: &RebuildError| {
+            let mut failure = Failure::caused_by(error, is_outage(cause));
+            if let RebuildError::Build(cause) = cause {
+                failure.host = cause.host_problem();
+            }
+            failure
+        };
         Some(error.downcast_ref().map_or_else(|| Failure::of(error), of_rebuild))
     }
 

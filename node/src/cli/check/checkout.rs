@@ -1,9 +1,10 @@
 //! Reads the commit that the maintainer means to release. Needs no history, so a shallow checkout will do.
 
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
 use anyhow::Context as _;
+use quorate_programs::MissingObjects;
 
 /// The maintainer's git checkout.
 pub(super) struct Checkout {
@@ -49,7 +50,8 @@ impl Checkout {
 }
 
 fn git(folder: &Path, args: &[&str]) -> anyhow::Result<String> {
-    let output = Command::new("git").arg("-C").arg(folder).args(args).stdin(Stdio::null()).output().context("running git")?;
+    let git = quorate_programs::git_in(folder, MissingObjects::Download);
+    let output = git.and_then(|mut git| git.args(args).stdin(Stdio::null()).output()).context("running git")?;
     anyhow::ensure!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr).trim());
     Ok(String::from_utf8_lossy(&output.stdout).trim().to_owned())
 }

@@ -46,7 +46,7 @@ pub(super) struct Account {
 
 impl Account {
     fn named(name: &str) -> Option<Self> {
-        let found = Command::new("getent").args(["passwd", name]).output().ok()?;
+        let found = quorate_programs::command("getent").ok()?.args(["passwd", name]).output().ok()?;
         Self::parse(std::str::from_utf8(&found.stdout).ok()?)
     }
 
@@ -102,7 +102,7 @@ impl Places {
 
     /// This program, run by the user as whom the node runs. So the files that it makes have the right owner.
     pub(super) fn program(&self) -> anyhow::Result<Command> {
-        let mut command = Command::new(std::env::current_exe().context("looking for this program")?);
+        let mut command = std::env::current_exe().and_then(quorate_programs::in_current_directory).context("looking for this program")?;
         if let Some(user) = &self.service {
             command.uid(user.uid).gid(user.gid).current_dir("/").env("HOME", &user.home);
             for variable in ["XDG_CONFIG_HOME", "XDG_DATA_HOME", "XDG_CACHE_HOME"] {

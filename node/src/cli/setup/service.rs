@@ -3,7 +3,7 @@
 use std::fs::{self, File, TryLockError};
 use std::io::IsTerminal as _;
 use std::path::{Path, PathBuf};
-use std::process::{Command, ExitCode};
+use std::process::ExitCode;
 
 use anyhow::{Context as _, ensure};
 use tokio::process::Child;
@@ -74,12 +74,17 @@ fn why_not_a_service(places: &Places) -> Option<&'static str> {
         return Some("the service knows only the standard directories");
     }
     // After `su`, for example, a user has no session.
-    let has_session = || Command::new("systemctl").args(["--user", "show-environment"]).output().is_ok_and(|shown| shown.status.success());
+    let has_session = || {
+        let shown =
+            quorate_programs::command("systemctl").and_then(|mut systemctl| systemctl.args(["--user", "show-environment"]).output());
+        shown.is_ok_and(|shown| shown.status.success())
+    };
     (places.service.is_none() && !has_session()).then_some("systemd has no session for this user")
 }
 
 fn systemctl(arguments: &[&str]) -> anyhow::Result<()> {
-    let status = Command::new("systemctl").args(arguments).status().context("starting systemctl")?;
+    let status = quorate_programs::command("systemctl").and_then(|mut systemctl| systemctl.args(arguments).status());
+    let status = status.context("starting systemctl")?;
     let whose = if arguments.contains(&"--user") { "--user " } else { "" };
     ensure!(status.success(), "`systemctl {}` failed: `journalctl {whose}--unit {SERVICE}` may say why", arguments.join(" "));
     Ok(())

@@ -175,7 +175,7 @@ impl List {
 
     /// Reads a lock file or a bill of materials as a list of its releases.
     fn dependencies(&mut self, path: &Path, bytes: &[u8]) -> anyhow::Result<()> {
-        for item in project::installation(path.to_owned(), project::parse(path, bytes)?, &quorate_projects::open)? {
+        for item in project::installation(path.to_owned(), project::parse(path, bytes)?, &|file| quorate_projects::open_from(path, file))? {
             match (&item.entry.purl, Row::outside(&item.file, &item.entry)) {
                 // The project itself.
                 _ if item.entry.source == Some(Source::Path) => {}

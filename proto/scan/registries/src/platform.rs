@@ -1,17 +1,10 @@
-//! Where Linux, macOS and Windows keep a user's settings and programs.
+//! Where Linux, macOS and Windows keep a user's settings.
 
 use std::path::{Path, PathBuf};
-
-pub use quorate_programs::neutral_directory;
 
 /// The user's home directory: `HOME`, or `USERPROFILE` on Windows.
 pub fn home() -> Option<PathBuf> {
     std::env::var_os(if cfg!(windows) { "USERPROFILE" } else { "HOME" }).map(PathBuf::from)
-}
-
-/// The path of the program `name`, for a command that is meant to run in the project. If it is not found, this is `name` itself.
-pub fn program(name: impl AsRef<Path>) -> PathBuf {
-    quorate_programs::find(&name).unwrap_or_else(|_| name.as_ref().to_owned())
 }
 
 /// The directory that an environment variable such as `APPDATA` names, if it is an absolute path.

@@ -36,7 +36,7 @@ pub async fn check(publisher: &Publisher) -> anyhow::Result<Publication> {
 impl SettingsFile {
     /// Reads the file. A missing file counts as empty.
     pub fn read() -> anyhow::Result<Self> {
-        let bytes = match quorate_projects::open(Path::new(FILE)) {
+        let bytes = match quorate_projects::open_from(Path::new(""), Path::new(FILE)) {
             Err(error) if error.kind() == ErrorKind::NotFound => Ok(Vec::new()),
             read => read.map_err(anyhow::Error::from),
         };

@@ -10,8 +10,9 @@
 //! | [`command`] | all variables except secrets |
 //! | [`command_keeping`], [`git`], [`git_in`] | also the secrets that it needs |
 //! | [`credential_helper`] | all variables |
+//! | [`in_current_directory`] | all variables and, as the only exception, the working directory |
 //!
-//! The scanner's `clippy.toml` forbids every other way to start a program. Implements `docs/spec/cli.md`, section "Other programs".
+//! Clippy forbids every other way to start a program in the scanner, the client and the node. Implements `docs/spec/cli.md`, section "Other programs".
 //!
 //! This crate is internal: see "Libraries" in `CONTRIBUTING.md`.
 #![cfg_attr(doc, doc(hidden))]
@@ -51,6 +52,16 @@ pub fn isolated(program: impl AsRef<Path>) -> io::Result<Command> {
     // The full path also saves time: given a bare name and a changed environment, the standard library forks this whole process.
     let mut command = Command::new(find(program)?);
     command.current_dir(neutral_directory()).env_clear().envs(search::for_child().map(|directories| ("PATH", directories)));
+    Ok(command)
+}
+
+/// A command that runs in the current directory, and inherits all variables.
+///
+/// Use it only for a program that obeys no file there and gets relative paths, such as `tar`, or where the user has asked for the
+/// project's own installation.
+pub fn in_current_directory(program: impl AsRef<Path>) -> io::Result<Command> {
+    let mut command = Command::new(find(program)?);
+    command.envs(search::for_child().map(|directories| ("PATH", directories)));
     Ok(command)
 }
 

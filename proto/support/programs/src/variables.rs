@@ -18,7 +18,7 @@ pub(crate) const GIT_SETTINGS: [&str; 4] = ["GIT_CONFIG_COUNT", "GIT_CONFIG_KEY_
 /// These variables name the project's directory to shells, npm and pyenv. `PATH` is passed on without its relative entries instead.
 const DROPPED: [&str; 6] = ["PATH", "PWD", "OLDPWD", "INIT_CWD", "NPM_CONFIG_LOCAL_PREFIX", "PYENV_DIR"];
 /// These variables name configuration files. A relative path in them must keep its meaning in the other working directory.
-const FILE_VARIABLES: [&str; 3] = ["APT_CONFIG", "PIP_CONFIG_FILE", "GOOGLE_APPLICATION_CREDENTIALS"];
+const FILE_VARIABLES: [&str; 4] = ["APT_CONFIG", "DOCKER_CONFIG", "PIP_CONFIG_FILE", "GOOGLE_APPLICATION_CREDENTIALS"];
 
 /// Returns the variables of `all` that a program inherits. `needs` selects the secrets among them.
 pub(crate) fn inherited(

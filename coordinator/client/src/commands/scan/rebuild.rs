@@ -100,7 +100,7 @@ impl Node {
 
     /// Sends the list on standard input, and reads the results from standard output. The node prints its progress and its errors itself.
     async fn run(&self, list: &RebuildList) -> anyhow::Result<Rebuilt> {
-        let mut command = tokio::process::Command::new(&self.program);
+        let mut command = tokio::process::Command::from(quorate_programs::in_current_directory(&self.program)?);
         command.args(["audit", "--listed-files"]).args(&self.options).stdin(Stdio::piped()).stdout(Stdio::piped());
         let mut child = command.spawn().with_context(|| format!("starting `{PROGRAM}`"))?;
         // The pipe stays open until the node has ended. The node stops its builds if the pipe closes, so it never outlives a killed scan.
@@ -134,12 +134,10 @@ fn typed_arguments<'a>(scan: &'a clap::Command, typed: &'a clap::ArgMatches) -> 
     scan.get_arguments().filter(|option| typed.value_source(option.get_id().as_str()) == Some(ValueSource::CommandLine))
 }
 
-/// Prefers the program beside this one, because that belongs to the same release. A relative entry of `PATH` could lead into the project.
+/// Prefers the program beside this one, because that belongs to the same release.
 fn program() -> Option<PathBuf> {
     let beside = std::env::current_exe().ok().map(|own| own.with_file_name(PROGRAM));
-    let path = std::env::var_os("PATH").unwrap_or_default();
-    let in_path = std::env::split_paths(&path).filter(|directory| directory.is_absolute()).map(|directory| directory.join(PROGRAM));
-    beside.into_iter().chain(in_path).find(|path| path.is_file())
+    beside.filter(|path| path.is_file()).or_else(|| quorate_programs::find(PROGRAM).ok())
 }
 
 /// Writes out again the options that the user typed, and that a build depends on.

@@ -33,8 +33,8 @@ impl Go {
     }
 
     pub(super) async fn installed() -> Option<Self> {
-        let mut command = tokio::process::Command::new("go");
-        command.args(["env", "GOROOT", "GOVERSION"]).env("GOTOOLCHAIN", "local").current_dir("/");
+        let mut command = tokio::process::Command::from(quorate_programs::command("go").ok()?);
+        command.args(["env", "GOROOT", "GOVERSION"]).env("GOTOOLCHAIN", "local");
         let answer = String::from_utf8(command.stdin(Stdio::null()).kill_on_drop(true).output().await.ok()?.stdout).ok()?;
         let (root, version) = answer.trim().split_once("\ngo")?;
         let root = PathBuf::from(root).canonicalize().ok()?;

@@ -42,8 +42,8 @@ fn version_in_manifest(npm: &Path) -> Option<String> {
 }
 
 async fn version_of(node: &Path, script: &[&Path]) -> String {
-    let mut command = Command::new(node);
-    command.args(script).arg("--version").current_dir("/").stdin(Stdio::null()).stderr(Stdio::null()).kill_on_drop(true);
+    let Ok(mut command) = quorate_programs::command(node).map(Command::from) else { return String::new() };
+    command.args(script).arg("--version").stdin(Stdio::null()).stderr(Stdio::null()).kill_on_drop(true);
     let output = command.output().await.map(|output| output.stdout).unwrap_or_default();
     String::from_utf8_lossy(&output).trim().chars().take(40).collect()
 }

@@ -128,7 +128,8 @@ impl Builder {
     /// `None` if buildah is not installed.
     pub(crate) async fn find() -> Option<Self> {
         let path = find_in_path("buildah")?.canonicalize().ok()?;
-        let said = tokio::process::Command::new(&path).arg("--version").kill_on_drop(true).output().await.ok()?.stdout;
+        let mut buildah = tokio::process::Command::from(quorate_programs::command(&path).ok()?);
+        let said = buildah.arg("--version").kill_on_drop(true).output().await.ok()?.stdout;
         Some(Self { tool: tool("buildah", String::from_utf8(said).ok()?.split(' ').nth(2)?, None), path })
     }
 

@@ -44,7 +44,7 @@ impl Extension<'_> {
     /// The command that makes the new root. It reads the first root from its input.
     pub(super) fn maker(&self, dir: &Path) -> Result<Command, RootfsError> {
         self.gather(&dir.join(DEBS)).map_err(RootfsError::host("copying packages"))?;
-        let mut tar = Command::new("tar");
+        let mut tar = super::tar()?;
         tar.args(["--create", "--numeric-owner", "--directory"]).arg(&self.base.folder).arg(".").arg("--directory").arg(dir).arg(DEBS);
         if !rustix::process::geteuid().is_root() {
             tar.args(["--owner=0", "--group=0"]);

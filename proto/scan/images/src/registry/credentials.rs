@@ -1,7 +1,8 @@
 //! Finds the credentials for an image in the files of Docker and Podman. Implements `docs/spec/images.md`, section "Credentials".
 
-use std::io;
+use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
+use std::process::Stdio;
 
 use docker_credential::{CredentialRetrievalError, DockerCredential, get_credential_from_reader};
 use oci_client::Reference;
@@ -134,18 +135,37 @@ impl Candidate<'_> {
     fn resolve(&self) -> Result<Option<RegistryAuth>, String> {
         let file = self.file.display();
         let address = quorate_lockfile::without_secrets(&self.address);
-        match (get_credential_from_reader(self.config.to_string().as_bytes(), &self.address), self.config["credsStore"].as_str()) {
-            (Ok(DockerCredential::UsernamePassword(user, password)), _) => Ok(Some(RegistryAuth::Basic(user, password))),
-            (Ok(DockerCredential::IdentityToken(token)), _) => Ok(Some(RegistryAuth::Basic(TOKEN_USER.to_owned(), token))),
-            (Err(CredentialRetrievalError::NoCredentialConfigured), _) => Ok(None),
-            (Err(CredentialRetrievalError::HelperFailure { stdout, .. }), _) if stdout.contains("credentials not found") => Ok(None),
-            (Err(_), Some(helper)) => Err(format!(
-                "the credential helper that `{file}` names is missing or has failed: \
-                 run `echo {address} | docker-credential-{helper} get` to see why"
-            )),
-            (Err(_), None) => Err(format!("the credentials for {address} in `{file}` are not valid: log in again")),
+        if let Some(helper) = self.config["credsStore"].as_str() {
+            return ask_helper(helper, &self.address).map_err(|_| {
+                format!(
+                    "the credential helper that `{file}` names is missing or has failed: \
+                     run `echo {address} | docker-credential-{helper} get` to see why"
+                )
+            });
+        }
+        match get_credential_from_reader(self.config.to_string().as_bytes(), &self.address) {
+            Ok(DockerCredential::UsernamePassword(user, password)) => Ok(Some(RegistryAuth::Basic(user, password))),
+            Ok(DockerCredential::IdentityToken(token)) => Ok(Some(RegistryAuth::Basic(TOKEN_USER.to_owned(), token))),
+            Err(CredentialRetrievalError::NoCredentialConfigured) => Ok(None),
+            Err(_) => Err(format!("the credentials for {address} in `{file}` are not valid: log in again")),
         }
     }
+}
+
+/// Asks a credential helper about a registry. `docker_credential` could do that too, but would start the helper inside the project.
+fn ask_helper(helper: &str, address: &str) -> io::Result<Option<RegistryAuth>> {
+    let mut command = quorate_programs::credential_helper(format!("docker-credential-{helper}"))?;
+    let mut child = command.arg("get").stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null()).spawn()?;
+    let written = child.stdin.take().map(|mut input| input.write_all(address.as_bytes()));
+    let output = child.wait_with_output()?;
+    written.transpose()?;
+    if !output.status.success() {
+        let has_none = String::from_utf8_lossy(&output.stdout).contains("credentials not found");
+        return if has_none { Ok(None) } else { Err(io::ErrorKind::Other.into()) };
+    }
+    let answer: Value = serde_json::from_slice(&output.stdout)?;
+    let (user, secret) = answer["Username"].as_str().zip(answer["Secret"].as_str()).ok_or(io::ErrorKind::InvalidData)?;
+    Ok(Some(RegistryAuth::Basic(if user == "<token>" { TOKEN_USER } else { user }.to_owned(), secret.to_owned())))
 }
 
 /// Returns the length of the repository path in a key that covers the image. Returns `None` if the key is for something else.

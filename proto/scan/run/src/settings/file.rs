@@ -70,7 +70,7 @@ pub(crate) fn read_file(path: impl AsRef<Path>, revision: Option<&str>) -> anyho
     let path = path.as_ref();
     let bytes = match revision {
         Some(revision) => quorate_projects::read_at(revision, path).map(Option::unwrap_or_default).map_err(anyhow::Error::from),
-        None => match quorate_projects::open(path) {
+        None => match quorate_projects::open_from(path.parent().unwrap_or(path), path) {
             Err(error) if error.kind() == ErrorKind::NotFound => Ok(Vec::new()),
             read => read.map_err(anyhow::Error::from),
         },

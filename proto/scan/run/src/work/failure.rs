@@ -29,7 +29,6 @@ pub struct Failure {
     /// The package has not been checked in that case, so no command-line option lets it pass.
     pub is_outage: bool,
     /// The problem of a registry or git host that caused the outage, if there was one.
-    #[serde(skip)]
     pub host: Option<HostProblem>,
     pub(crate) cause: Cause,
 }

@@ -76,9 +76,8 @@ async fn look(sysroot: &Path) -> Option<Installed> {
 }
 
 async fn answer(program: &str, args: &[&str]) -> Option<String> {
-    let mut command = Command::new(program);
-    // A `rust-toolchain.toml` in the current folder could select another version. `/` has none.
-    command.args(args).current_dir("/").stdin(Stdio::null()).stderr(Stdio::null()).kill_on_drop(true);
+    let mut command = Command::from(quorate_programs::command(program).ok()?);
+    command.args(args).stdin(Stdio::null()).stderr(Stdio::null()).kill_on_drop(true);
     let output = tokio::time::timeout(ANSWER_MAX, command.output()).await.ok()?.ok().filter(|output| output.status.success())?;
     String::from_utf8(output.stdout).ok()
 }

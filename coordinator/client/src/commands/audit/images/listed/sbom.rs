@@ -38,7 +38,7 @@ impl Sbom {
         let context = || format!("reading the SBOM `{}`", path.display());
         let bytes = quorate_projects::open(path).with_context(context)?;
         let facts = ImageSbom::read(&bytes).map_err(|reason| anyhow!(reason)).with_context(context)?;
-        let items = project::installation(path.to_owned(), project::parse(path, &bytes)?, &quorate_projects::open)?;
+        let items = project::installation(path.to_owned(), project::parse(path, &bytes)?, &|file| quorate_projects::open_from(path, file))?;
         Ok(Self { name: path.display().to_string(), items, facts })
     }
 
