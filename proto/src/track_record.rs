@@ -72,8 +72,8 @@ pub enum Weight {
 
 /// What differs, the most telling first.
 ///
-/// Verdicts contain the names and meanings of kinds, and earlier programs read a new kind as [`Self::Unknown`]. So each new kind must be
-/// listed in `LATER_KINDS` of the tally's `engine.rs`, with rules that no released program has.
+/// Verdicts contain the names and meanings of kinds, and earlier programs read a new kind as [`Self::Unknown`]. So a new kind goes last,
+/// before `Unknown`: each version of the tally's rules knows the kinds up to a fixed one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]

@@ -19,14 +19,6 @@ use crate::circumstances::Circumstances;
 use crate::policy::Policy;
 use crate::verdict::Verdict;
 
-/// The kinds of departure that `quorate-tally/13` does not know, each with the first version that knows it.
-const LATER_KINDS: &[(DepartureKind, TallyVersion)] = &[
-    (DepartureKind::HistoryNotRead, TallyVersion::V14),
-    (DepartureKind::LargeHistory, TallyVersion::V14),
-    (DepartureKind::ChangedInstallFile, TallyVersion::V14),
-    (DepartureKind::DependencyScript, TallyVersion::V14),
-];
-
 /// A version of the rules.
 ///
 /// New rules add a variant at the end, and extend [`ALL`](Self::ALL), [`NEWEST`](Self::NEWEST) and [`name`](Self::name). They leave
@@ -104,10 +96,10 @@ impl TallyVersion {
         result.account?.track_record.as_ref().filter(|_| self >= Self::V13)
     }
 
-    /// A kind of departure as the programs of this version read it.
+    /// A kind of departure as the programs of this version read it. A kind that no version knows yet counts as an unknown, strong signal.
     pub(crate) fn read_kind(self, kind: DepartureKind) -> DepartureKind {
-        let is_later = LATER_KINDS.iter().any(|(later, since)| *later == kind && self < *since);
-        if is_later { DepartureKind::Unknown } else { kind }
+        let last_known = if self >= Self::V14 { DepartureKind::DependencyScript } else { DepartureKind::FirstRelease };
+        if kind > last_known { DepartureKind::Unknown } else { kind }
     }
 
     /// A track record as the programs of this version read it. The departures keep the order in which they were signed.
