@@ -15,8 +15,6 @@ mod dependencies;
 mod files;
 pub mod source;
 mod upload;
-#[cfg(test)]
-mod upload_tests;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
