@@ -2,11 +2,13 @@
 
 use std::process::ExitCode;
 use std::sync::Arc;
+use std::time::Duration;
 
 use anyhow::Context as _;
 use quorate_report::text::json_line;
 use quorate_scan::collect::rebuilds::RebuildList;
-use tokio::sync::oneshot;
+use quorate_scan::work::runner::Interrupted;
+use rustix::process::{Signal, getpid, kill_process};
 
 use super::shared::Audit;
 use super::task::Task;
@@ -20,21 +22,22 @@ pub(super) async fn run(args: &Args) -> anyhow::Result<ExitCode> {
     let list: RebuildList = serde_json::from_str(&line).context("reading the list of `quorate`, which must be of the same release")?;
     let audit = Arc::new(Audit { has_pack: list.has_pack, ..open(args, &list.advice()?)? });
     let tasks = list.wanted.into_iter().map(|release| Task::of_list(&audit, release)).collect();
-    let failures = tokio::select! {
-        failures = Box::pin(work(args, &audit, tasks)) => failures?,
-        _ = end_of_input() => anyhow::bail!("stopped, because the scan that asked for these rebuilds has ended"),
+    std::thread::spawn(interrupt_at_end_of_input);
+    let failures = match Box::pin(work(args, &audit, tasks)).await {
+        // The scan reports that itself.
+        Err(error) if error.is::<Interrupted>() => return Ok(ExitCode::from(crate::cli::FAILED)),
+        failures => failures?,
     };
     audit.hand_over(&args.results_path()?, &list.releases, &list.audit_arguments)?;
     crate::cli::print(&json_line(&audit.rebuilt(list.releases.iter(), failures)))?;
     Ok(ExitCode::SUCCESS)
 }
 
-/// Completes when standard input is closed. It is read in a thread of its own, because the runtime could not shut down during such a read.
-fn end_of_input() -> oneshot::Receiver<()> {
-    let (closed, receiver) = oneshot::channel();
-    std::thread::spawn(move || {
-        let _ = std::io::copy(&mut std::io::stdin(), &mut std::io::sink());
-        drop(closed);
-    });
-    receiver
+/// Stops the rebuilds as Ctrl-C does once the scan closes standard input, so that the findings so far are kept.
+fn interrupt_at_end_of_input() {
+    let _ = std::io::copy(&mut std::io::stdin(), &mut std::io::sink());
+    // A background job ignores the signal until its builds have begun to wait for it, so the signal is repeated.
+    while kill_process(getpid(), Signal::INT).is_ok() {
+        std::thread::sleep(Duration::from_secs(1));
+    }
 }

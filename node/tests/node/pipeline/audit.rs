@@ -185,6 +185,30 @@ async fn an_interrupted_audit_goes_on_where_it_stopped() {
 }
 
 #[tokio::test]
+async fn an_interrupted_scan_stops_its_rebuilds_and_says_so_once() {
+    let home = Home::new();
+    let hangs = release(&home, "second", "import time\ntime.sleep(600)\n", "x = 1\n", "x = 1\n");
+    let index = serve(&[release(&home, "first", "", "x = 1\n", "x = 1\n"), hangs]).await;
+    home.write("requirements.txt", "first==1.0\nsecond==1.0\n");
+    let quorate = quorate_tests::programs::program(Path::new(env!("CARGO_BIN_EXE_quorate-node")).parent().unwrap(), "quorate");
+    let registry = format!("--registry=pypi={}", index.url());
+    let mirror = format!("--git-mirror=https://github.com/={}/forge/{{name}}", home.path().display());
+    let mut scan = home.command(quorate, &["scan", "--rebuild=all", "--no-debian", "--jobs=2", &registry, &mirror]);
+    let mut running = scan.stderr(Stdio::piped()).stdout(Stdio::null()).spawn().unwrap();
+    let mut lines = BufReader::new(running.stderr.take().unwrap()).lines();
+    while !lines.next_line().await.unwrap().expect("the first package is rebuilt").contains("first@1.0  identical") {}
+    let id = rustix::process::Pid::from_raw(running.id().unwrap().cast_signed()).unwrap();
+    rustix::process::kill_process(id, rustix::process::Signal::INT).unwrap();
+    // The node writes to the same pipe, so the pipe ends only when both programs have ended.
+    let mut errors = Vec::new();
+    while let Some(line) = lines.next_line().await.unwrap() {
+        errors.extend(line.starts_with("error").then_some(line));
+    }
+    assert_eq!(errors, ["error: stopped: run the same command again to go on"]);
+    assert_eq!(running.wait().await.unwrap().code(), Some(2));
+}
+
+#[tokio::test]
 async fn a_job_that_runs_out_of_time_neither_passes_nor_accuses() {
     let home = Home::new();
     let index = serve(&[release(&home, "slow", "import time\ntime.sleep(600)\n", "x = 1\n", "x = 1\n")]).await;

@@ -2,6 +2,7 @@
 
 use std::ffi::OsString;
 use std::path::PathBuf;
+use std::pin::pin;
 use std::process::Stdio;
 
 use anyhow::Context as _;
@@ -10,6 +11,7 @@ use clap::parser::ValueSource;
 use futures::future::LocalBoxFuture;
 use quorate_report::text::json_line;
 use quorate_scan::collect::rebuilds::{RebuildList, RebuildRequest, Rebuilder, Rebuilt};
+use quorate_scan::work::runner::Interrupted;
 use quorate_scan::{Rebuilds, SourceOptions};
 use tokio::io::AsyncWriteExt as _;
 
@@ -17,6 +19,7 @@ use tokio::io::AsyncWriteExt as _;
 pub(super) const HEADING: &str = "With --rebuild";
 
 const PROGRAM: &str = "quorate-node";
+const COMMAND: [&str; 2] = ["audit", "--listed-files"];
 
 /// The options that `quorate-node` gets besides [`RebuildOptions`] and [`SourceOptions`].
 const ALSO_FORWARDED: [&str; 3] = ["jobs", "time_limit", "all_history"];
@@ -101,14 +104,27 @@ impl Node {
     /// Sends the list on standard input, and reads the results from standard output. The node prints its progress and its errors itself.
     async fn run(&self, list: &RebuildList) -> anyhow::Result<Rebuilt> {
         let mut command = tokio::process::Command::from(quorate_programs::in_current_directory(&self.program)?);
-        command.args(["audit", "--listed-files"]).args(&self.options).stdin(Stdio::piped()).stdout(Stdio::piped());
+        command.args(COMMAND).args(&self.options).stdin(Stdio::piped()).stdout(Stdio::piped());
         let mut child = command.spawn().with_context(|| format!("starting `{PROGRAM}`"))?;
         // The pipe stays open until the node has ended. The node stops its builds if the pipe closes, so it never outlives a killed scan.
         let mut input = child.stdin.take().context("it has no standard input")?;
         // A node that has refused its options closes the pipe, and its exit code then reports the failure.
         let _ = input.write_all(json_line(list).as_bytes()).await;
-        let output = child.wait_with_output().await?;
-        anyhow::ensure!(output.status.success(), "the scan has no result, because `{PROGRAM}` did not finish its rebuilds");
+        let mut ended = pin!(child.wait_with_output());
+        let output = tokio::select! {
+            biased;
+            _ = tokio::signal::ctrl_c() => {
+                drop(input);
+                ended.await?;
+                return Err(Interrupted.into());
+            }
+            output = &mut ended => output?,
+        };
+        if !output.status.success() {
+            let help = quorate_programs::command(&self.program)?.args(COMMAND).arg("--help").output()?;
+            anyhow::ensure!(help.status.success(), "`{}` is of another release than `quorate`: upgrade both", self.program.display());
+            anyhow::bail!("the scan has no result, because `{PROGRAM}` did not finish its rebuilds");
+        }
         serde_json::from_slice(&output.stdout)
             .with_context(|| format!("reading the answer of `{PROGRAM}`, which must be of the same release"))
     }

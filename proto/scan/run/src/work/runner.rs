@@ -17,6 +17,11 @@ const SLOW_AFTER: Duration = Duration::from_secs(10);
 /// How often the runner looks for tasks that have become slow.
 const SLOW_CHECK: Duration = Duration::from_secs(1);
 
+/// The error of a command that the user has stopped.
+#[derive(Debug, thiserror::Error)]
+#[error("stopped: run the same command again to go on")]
+pub struct Interrupted;
+
 /// Runs batches of tasks concurrently. Use a single runner for a whole command, so that a Ctrl-C between two batches is not lost.
 pub struct Runner {
     interrupt: BoxFuture<'static, std::io::Result<()>>,
@@ -84,7 +89,7 @@ impl Runner {
                 interrupt = &mut self.interrupt => {
                     interrupt.context("waiting for signals")?;
                     running.shutdown().await;
-                    anyhow::bail!("stopped: run the same command again to go on");
+                    return Err(Interrupted.into());
                 }
                 result = running.join_next_with_id() => result,
                 () = tokio::time::sleep(SLOW_CHECK) => continue,
