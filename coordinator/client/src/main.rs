@@ -64,6 +64,9 @@ fn main() -> ExitCode {
 }
 
 fn run(cli: &Cli) -> anyhow::Result<Answer> {
+    if matches!(cli.command, Command::Scan(_) | Command::Audit(_)) {
+        quorate_audit::check_paths(&cli.typed)?;
+    }
     let mut runtime = match cli.command {
         // It passes many files on at the same time.
         #[cfg(unix)]

@@ -31,6 +31,17 @@ fn quorate(world: &World, arguments: &[&str], search_path: &str) -> Ran {
     command.current_dir(world.path("app")).output().expect("the command runs").into()
 }
 
+/// Commits the files of `app` to a new repository, and returns the `PATH` that has git.
+fn commit(world: &World) -> String {
+    let search_path = std::env::var("PATH").expect("a search path");
+    for arguments in ["init", "add .", "-c user.name=Test -c user.email=test@forge.example commit -m base"] {
+        let mut git = Command::new("git");
+        git.env_clear().env("PATH", &search_path).current_dir(world.path("app")).args(arguments.split(' '));
+        assert!(git.output().expect("git runs").status.success(), "{arguments}");
+    }
+    search_path
+}
+
 #[test]
 fn package_clients_run_outside_the_project_and_get_only_the_secrets_that_they_need() {
     let world = world();
@@ -40,6 +51,7 @@ fn package_clients_run_outside_the_project_and_get_only_the_secrets_that_they_ne
             program(&world, &format!("{directory}/{name}"), "#!/bin/sh\necho \"the project's $0\" >>\"$HOME/started\"\n");
         }
     }
+    symlink(quorate_programs::find("git").expect("git is installed"), world.path("bin/git")).expect("a link");
     let crates = format!(
         "version = 3\n[[package]]\nname = \"steady\"\nversion = \"1.2.0\"\nsource = \"sparse+https://registry.example/\"\nchecksum = \"{}\"\n",
         "a".repeat(64)
@@ -61,12 +73,7 @@ fn package_clients_run_outside_the_project_and_get_only_the_secrets_that_they_ne
 fn a_file_outside_of_the_checkout_is_not_read_and_appears_in_no_report() {
     let world = world();
     write(&world, &[("outside/token", TOKEN), ("app/requirements.txt", "")]);
-    let search_path = std::env::var("PATH").expect("a search path");
-    for arguments in ["init", "add .", "-c user.name=Test -c user.email=test@forge.example commit -m base"] {
-        let mut git = Command::new("git");
-        git.env_clear().env("PATH", &search_path).current_dir(world.path("app")).args(arguments.split(' '));
-        assert!(git.output().expect("git runs").status.success(), "{arguments}");
-    }
+    let search_path = commit(&world);
     symlink(world.path("outside/token"), world.path("app/more.in")).expect("a link");
     let scan = |option: &str| quorate(&world, &["scan", "--format=json", "--report=markdown=../report.md", option], &search_path);
     for include in [&world.path("outside/token"), "../outside/token", "more.in"] {
@@ -84,4 +91,32 @@ fn a_file_outside_of_the_checkout_is_not_read_and_appears_in_no_report() {
         assert!(code == 2 && stderr.contains("leads out of the repository") && !(stdout + &stderr).contains(TOKEN), "{name}: {stderr}");
         fs::remove_file(world.path(name)).expect("removed");
     }
+}
+
+#[test]
+fn no_argument_reads_or_writes_through_a_committed_link_that_leaves_the_checkout() {
+    let world = world();
+    write(&world, &[("outside/token", TOKEN), ("app/requirements.txt", "")]);
+    symlink(world.path("outside/token"), world.path("app/planted")).expect("a link");
+    symlink(world.path("outside"), world.path("app/directory")).expect("a link");
+    let search_path = commit(&world);
+    for command in ["scan", "audit"] {
+        for argument in ["--report=markdown=planted", "--report=json=directory/new", "--baseline=planted", "--against=planted", "directory"]
+        {
+            let Ran { code, stdout, stderr } = quorate(&world, &[command, argument], &search_path);
+            assert!(
+                code == 2 && stderr.contains("leads out of the repository") && !(stdout + &stderr).contains(TOKEN),
+                "{argument}: {stderr}"
+            );
+        }
+        for arguments in [[command, "--policy=planted"], ["--policy=planted", command]] {
+            assert!(quorate(&world, &arguments, &search_path).stderr.contains("leads out of the repository"), "{arguments:?}");
+        }
+    }
+    assert_eq!(fs::read_to_string(world.path("outside/token")).expect("a file"), TOKEN);
+
+    // Only the user can have made an untracked link.
+    symlink(world.path("outside/report"), world.path("app/own")).expect("a link");
+    assert_eq!(quorate(&world, &["scan", "--since=HEAD", "--report=json=own"], &search_path).code, 0);
+    assert!(fs::exists(world.path("outside/report")).expect("a directory"));
 }

@@ -1,9 +1,24 @@
-//! Writes the files that users name.
+//! Checks and writes the files that users name.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
 use quorate_durable::{Access, Draft, Flush, parent};
+use quorate_report::Format;
+
+/// Fails if a path among the arguments of a scan passes through a tracked link that leads out of its repository.
+///
+/// A pull request can commit such a link under any name that a CI job uses, such as that of `--report` or `--baseline`.
+pub fn check_paths(arguments: &clap::ArgMatches) -> anyhow::Result<()> {
+    for id in arguments.ids().map(clap::Id::as_str) {
+        let paths = arguments.try_get_many::<PathBuf>(id).ok().flatten().into_iter().flatten();
+        let reports = arguments.try_get_many::<(Format, PathBuf)>(id).ok().flatten().into_iter().flatten();
+        for path in paths.chain(reports.map(|(_, path)| path)) {
+            quorate_projects::check_named(path).with_context(|| format!("`{}` cannot be used", path.display()))?;
+        }
+    }
+    Ok(())
+}
 
 /// Writes a file atomically: after a crash it has the old content or the new one. A pipe or device is written to
 /// directly, because replacing it would break its reader. A link is followed, and stays.

@@ -25,7 +25,7 @@ mod selection;
 mod text;
 
 pub use against::{ListIndex, ListSearch, NOT_SEARCHED};
-pub use file::write_file;
+pub use file::{check_paths, write_file};
 pub use folder::user_folder;
 pub use moment::{Moment, MomentError};
 pub use options::AuditOptions;

@@ -76,8 +76,8 @@ impl Boundary {
     }
 }
 
-/// Checks a path that the user has named. It may be anywhere, but must not pass through a link that leads out of its repository.
-pub(crate) fn check_named(path: &Path) -> io::Result<()> {
+/// Checks a path that the user has named. It may be anywhere, but must not pass through a tracked link that leads out of its repository.
+pub fn check_named(path: &Path) -> io::Result<()> {
     left_by_link(path).map_or(Ok(()), |_| Err(OUTSIDE_REPOSITORY.into()))
 }
 
@@ -87,19 +87,19 @@ fn left_by_link(path: &Path) -> Option<Boundary> {
         let directory = Path::new(".").join(link.parent()?).canonicalize().ok()?;
         let boundary = Boundary::of_checkout(&directory)?;
         let leads_out = boundary.check(link).is_err_and(|error| Refusal::of(&error).is_some());
-        (leads_out && !is_link_to_results(link, &directory)).then_some(boundary)
+        (leads_out && !is_untracked(link, &directory)).then_some(boundary)
     };
     // Without this step, a slash at the end would hide that the last component is a link.
     let path: PathBuf = path.components().collect();
     path.ancestors().filter(|part| part.is_symlink()).filter_map(left).last()
 }
 
-/// Whether a link in `directory` leads to a directory and is not tracked, as `bazel-bin` is. No pull request can have brought such a link.
-fn is_link_to_results(link: &Path, directory: &Path) -> bool {
+/// Whether a link in `directory` is untracked, as `bazel-bin` is. No pull request can have brought such a link.
+fn is_untracked(link: &Path, directory: &Path) -> bool {
     let target = link.canonicalize().ok();
     // Targets are compared, because a file system may ignore the case of names. Without git, the list of files is empty.
     let lacks_it = |tracked: Tracked| !tracked.files.is_empty() && tracked.links.iter().all(|other| other.canonicalize().ok() != target);
-    link.is_dir() && Tracked::around(directory).is_ok_and(lacks_it)
+    Tracked::around(directory).is_ok_and(lacks_it)
 }
 
 /// Returns the current directory if it contains `directory`, because people start a scan at the top of their project. The home directory

@@ -30,7 +30,8 @@ use quorate_lockfile::project::{self, Item, Open, Project, ProjectError, Refusal
 use quorate_lockfile::{Format, Reading, Source, patches};
 
 use actions::{ActionFile, ActionSource};
-use boundary::{Boundary, check_named};
+use boundary::Boundary;
+pub use boundary::check_named;
 pub use changes::{Changes, EarlierVersions, changes};
 pub use git::GitError;
 pub use history::{first_pinned, read_at};
