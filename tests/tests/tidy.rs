@@ -3,6 +3,8 @@
 
 #[path = "tidy/builds.rs"]
 mod builds;
+#[path = "tidy/edges.rs"]
+mod edges;
 #[path = "tidy/imports.rs"]
 mod imports;
 #[path = "tidy/tuples.rs"]
@@ -13,6 +15,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use edges::EDGES;
 use imports::{circles, code_of, modules, paths_used};
 use serde_json::Value;
 
@@ -22,187 +25,6 @@ const FILE_LINES_MAX: usize = 600;
 /// Largest kept input of a property in `tests/fuzz`, and all of them together, in bytes.
 const FUZZ_INPUT_BYTES_MAX: u64 = 64 << 10;
 const FUZZ_CORPUS_BYTES_MAX: u64 = 3 << 20;
-
-/// Which crates a crate may use. Development dependencies are free: tests look everywhere.
-const EDGES: &[(&str, &[&str])] = &[
-    ("quorate-proto", &[]),
-    ("quorate-lockfile", &["quorate-proto"]),
-    ("quorate-normalize", &["quorate-proto"]),
-    ("quorate-report", &["quorate-proto", "quorate-lockfile", "quorate-tally"]),
-    ("quorate-tally", &["quorate-proto"]),
-    ("quorate-tlog", &["quorate-proto"]),
-    ("quorate-gossip", &["quorate-proto"]),
-    ("quorate-durable", &[]),
-    ("quorate-programs", &[]),
-    ("quorate-listen", &["quorate-lockfile"]),
-    ("quorate-postgres", &["quorate-lockfile"]),
-    ("quorate-manual", &[]),
-    (
-        "quorate-fuzz",
-        &[
-            "quorate-publishers",
-            "quorate-proto",
-            "quorate-lockfile",
-            "quorate-normalize",
-            "quorate-tally",
-            "quorate-tlog",
-            "quorate-gossip",
-            "quorate-registries",
-            "quorate-node",
-        ],
-    ),
-    ("quorate-provenance", &["quorate-proto"]),
-    ("quorate-publishers", &["quorate-proto"]),
-    ("quorate-registries", &["quorate-programs", "quorate-proto", "quorate-durable", "quorate-lockfile", "quorate-provenance"]),
-    ("quorate-images", &["quorate-programs", "quorate-proto", "quorate-lockfile", "quorate-registries"]),
-    ("quorate-projects", &["quorate-programs", "quorate-proto", "quorate-lockfile"]),
-    (
-        "quorate-audit",
-        &[
-            "quorate-programs",
-            "quorate-proto",
-            "quorate-durable",
-            "quorate-lockfile",
-            "quorate-projects",
-            "quorate-report",
-            "quorate-tally",
-        ],
-    ),
-    ("quorate-traces", &[]),
-    ("quorate-rules", &["quorate-proto", "quorate-lockfile", "quorate-normalize"]),
-    (
-        "quorate-inspect",
-        &[
-            "quorate-programs",
-            "quorate-proto",
-            "quorate-lockfile",
-            "quorate-normalize",
-            "quorate-provenance",
-            "quorate-registries",
-            "quorate-rules",
-            "quorate-tlog",
-        ],
-    ),
-    (
-        "quorate-scan",
-        &[
-            "quorate-publishers",
-            "quorate-proto",
-            "quorate-audit",
-            "quorate-inspect",
-            "quorate-lockfile",
-            "quorate-normalize",
-            "quorate-projects",
-            "quorate-registries",
-            "quorate-report",
-            "quorate-tally",
-        ],
-    ),
-    (
-        "quorate-engine",
-        &[
-            "quorate-programs",
-            "quorate-proto",
-            "quorate-lockfile",
-            "quorate-normalize",
-            "quorate-registries",
-            "quorate-rules",
-            "quorate-inspect",
-            "quorate-images",
-            "quorate-provenance",
-        ],
-    ),
-    (
-        "quorate-node",
-        &[
-            "quorate-programs",
-            "quorate-publishers",
-            "quorate-audit",
-            "quorate-engine",
-            "quorate-inspect",
-            "quorate-scan",
-            "quorate-images",
-            "quorate-provenance",
-            "quorate-proto",
-            "quorate-lockfile",
-            "quorate-report",
-            "quorate-normalize",
-            "quorate-tally",
-            "quorate-tlog",
-            "quorate-durable",
-            "quorate-gossip",
-            "quorate-listen",
-            "quorate-manual",
-            "quorate-postgres",
-            "quorate-registries",
-            "quorate-traces",
-        ],
-    ),
-    (
-        "quorate-coordinator",
-        &[
-            "quorate-publishers",
-            "quorate-lockfile",
-            "quorate-projects",
-            "quorate-registries",
-            "quorate-report",
-            "quorate-proto",
-            "quorate-normalize",
-            "quorate-tally",
-            "quorate-tlog",
-            "quorate-durable",
-            "quorate-gossip",
-            "quorate-listen",
-            "quorate-manual",
-            "quorate-postgres",
-            "quorate-traces",
-        ],
-    ),
-    ("quorate-verify", &["quorate-proto", "quorate-lockfile", "quorate-report", "quorate-tally", "quorate-tlog"]),
-    (
-        "quorate-gate",
-        &[
-            "quorate-images",
-            "quorate-durable",
-            "quorate-proto",
-            "quorate-lockfile",
-            "quorate-report",
-            "quorate-tally",
-            "quorate-listen",
-            "quorate-registries",
-            "quorate-verify",
-        ],
-    ),
-    (
-        "quorate-client",
-        &[
-            "quorate-programs",
-            "quorate-publishers",
-            "quorate-audit",
-            "quorate-durable",
-            "quorate-proto",
-            "quorate-lockfile",
-            "quorate-report",
-            "quorate-normalize",
-            "quorate-tally",
-            "quorate-tlog",
-            "quorate-verify",
-            "quorate-manual",
-            "quorate-scan",
-            "quorate-gate",
-            "quorate-images",
-            "quorate-listen",
-            "quorate-projects",
-            "quorate-provenance",
-            "quorate-registries",
-        ],
-    ),
-    ("quorate-devnet", &["quorate-proto"]),
-    ("quorate-tests", &["quorate-proto"]),
-    ("quorate-gate-clients", &["quorate-proto", "quorate-tally"]),
-    ("quorate-hosts", &["quorate-proto", "quorate-devnet", "quorate-tests"]),
-    ("quorate-sim", &["quorate-proto", "quorate-tally", "quorate-tlog", "quorate-gossip", "quorate-tests"]),
-];
 
 /// The layers of `node/engine/src`, from the bottom up. A module uses only modules in layers below its own, so no two modules
 /// depend on each other.

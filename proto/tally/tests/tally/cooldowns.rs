@@ -155,11 +155,18 @@ fn each_release_waits_as_the_table_in_the_manual_says() {
 
 #[test]
 fn signals_are_strong_or_weak_as_the_manual_lists_them() {
-    for row in table("| strength | signals |") {
-        let expected = if row[0] == "weak" { "48h" } else { "14d" };
-        for name in row[1].split(", ") {
+    let manual = include_str!("../../../../docs/reference/results.md");
+    for (heading, expected) in [("### Weak signals", "48h"), ("### Strong signals", "14d")] {
+        let section = manual.lines().skip_while(|line| *line != heading).skip(1).take_while(|line| !line.starts_with('#'));
+        let names: Vec<_> = section.filter_map(|line| line.strip_prefix("| `")?.split("` |").next()).collect();
+        assert!(!names.is_empty(), "{heading}");
+        for name in names.into_iter().flat_map(|cell| cell.split("`, `")) {
             assert_cooldown(&format!("checked, {name}"), Caller::Scan, "", expected);
         }
+    }
+    let weak = table("| strength | signals |").into_iter().find(|row| row[0] == "weak").expect("a row");
+    for name in weak[1].split(", ") {
+        assert_cooldown(&format!("checked, {name}"), Caller::Scan, "", "48h");
     }
 }
 
