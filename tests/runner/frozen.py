@@ -21,7 +21,9 @@ def main() -> int:
     failures = re.findall(r"^FAILED +(.*)", ended.stdout, flags=re.MULTILINE)
     counts = [int(number) for number in re.findall(r"\d+ passed, (\d+) failed", ended.stdout)]
 
-    problems = [f"not listed in {sys.argv[1]}: {line}" for line in failures if not line.startswith(tuple(f"{name}:" for name in corrections))]
+    problems = [
+        f"not listed in {sys.argv[1]}: {line}" for line in failures if not line.startswith(tuple(f"{name}:" for name in corrections))
+    ]
     for name, reason in corrections.items():
         if any(line.startswith(f"{name}:") for line in failures):
             print(f"corrected: {name}\n  {reason}")
