@@ -1,6 +1,6 @@
 //! The second stage: gathers the evidence about the selected packages. Nothing here decides whether a package passes.
 //!
-//! Each source of evidence about published files returns [`Findings`]: the verdicts of a [`network`], the source `comparisons` on this
+//! Each source of evidence about published files returns `Findings`: the verdicts of a [`network`], the source `comparisons` on this
 //! machine, and [`rebuilds`]. `package` then reduces all evidence to the facts about one entry of a dependency file.
 
 pub(crate) mod action_clock;
