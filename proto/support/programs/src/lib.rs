@@ -8,7 +8,7 @@
 //! |---|---|
 //! | [`isolated`] | only `PATH` |
 //! | [`command`] | all variables except secrets |
-//! | [`command_keeping`], [`git`], [`git_in`] | also the secrets that it needs |
+//! | [`command_keeping`], [`git()`], [`git_in`] | also the secrets that it needs |
 //! | [`credential_helper`] | all variables |
 //! | [`in_current_directory`] | all variables and, as the only exception, the working directory |
 //!
