@@ -13,6 +13,9 @@ use crate::digest::Digest;
 use crate::installation::Installation;
 use crate::maven;
 
+/// The endings of archives that package clients install from a path, but that no registry publishes.
+const OTHER_ARCHIVE_ENDINGS: [&str; 6] = [".tar", ".tar.xz", ".txz", ".tbz", ".tlz", ".tar.lz"];
+
 /// A package that a dependency file names.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub struct Entry {
@@ -188,9 +191,11 @@ impl Entry {
 
     /// Whether it is installed from an archive on this machine, which may be a copy of a published one, and not from a directory.
     pub fn is_local_archive(&self) -> bool {
-        let is_archive = |location: &str| PackageType::of_file(location.split(['#', '?']).next().unwrap_or(location)).is_some();
-        let has_files = !self.digests.is_empty() || !self.installation.files.is_empty();
-        self.source == Some(Source::Path) && self.location.as_deref().is_some_and(|location| has_files || is_archive(location))
+        // A suffix may end any part, because `#` and `?` either begin a fragment or belong to the file's name.
+        let is_archive =
+            |part: &str| PackageType::of_file(part).is_some() || OTHER_ARCHIVE_ENDINGS.iter().any(|ending| part.ends_with(ending));
+        let has_name = self.location.as_deref().is_some_and(|location| location.to_ascii_lowercase().split(['#', '?']).any(is_archive));
+        self.source == Some(Source::Path) && (has_name || !self.digests.is_empty() || !self.installation.files.is_empty())
     }
 
     /// The npm packages within its archive whose versions the lock file does not record.
@@ -229,9 +234,9 @@ impl Entry {
         self
     }
 
-    /// The SHA-256 digests among the digests, which results can be compared with.
+    /// Returns the SHA-256 digests that the installer checks. A git repository has none, whatever the dependency file states.
     pub fn sha256(&self) -> BTreeSet<quorate_proto::Digest> {
-        self.digests.iter().filter_map(|digest| digest.as_str().parse().ok()).collect()
+        self.digests.iter().filter(|_| self.source != Some(Source::Git)).filter_map(|digest| digest.as_str().parse().ok()).collect()
     }
 
     /// The sums that `go.sum` has for the module.

@@ -6,9 +6,6 @@ use quorate_proto::Digest;
 
 use crate::entry::{Entry, Source};
 
-/// The endings of the archives that package clients install from a path.
-const ARCHIVE_ENDINGS: [&str; 8] = [".tgz", ".tar", ".tar.gz", ".tar.bz2", ".tar.xz", ".whl", ".zip", ".egg"];
-
 /// Where a locked package comes from. Only an origin whose installer checks a hash has one.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Origin<'a> {
@@ -52,7 +49,7 @@ impl Entry {
             None | Some(Source::Registry | Source::OtherRegistry) => Origin::Registry { sha256 },
             Some(Source::Url) => Origin::Url { url: location, sha256 },
             Some(Source::Git) => Origin::Git { url: location },
-            Some(Source::Path) if !sha256.is_empty() || location.is_some_and(is_archive) => Origin::LocalArchive { path: location, sha256 },
+            Some(Source::Path) if self.is_local_archive() => Origin::LocalArchive { path: location, sha256 },
             Some(Source::Path) => Origin::Directory { path: location },
         }
     }
@@ -68,7 +65,28 @@ impl Origin<'_> {
     }
 }
 
-fn is_archive(path: &str) -> bool {
-    let name = path.split(['#', '(']).next().unwrap_or_default().to_ascii_lowercase();
-    ARCHIVE_ENDINGS.iter().any(|ending| name.ends_with(ending))
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn entry(source: Source, location: &str) -> Entry {
+        Entry { source: Some(source), location: Some(location.to_owned()), ..Entry::default() }
+    }
+
+    #[test]
+    fn an_archive_is_told_from_a_directory_whatever_its_name_contains() {
+        for path in ["vendor/a.tgz", "vendor/a (1).tgz", "vendor/a#1.tgz", "vendor/A.TGZ", "vendor/a.tar", "vendor/a.whl#sha1=00"] {
+            assert!(matches!(entry(Source::Path, path).origin(), Origin::LocalArchive { .. }), "{path}");
+        }
+        for path in ["packages/a", "packages/a (1)", "a.tgz/b"] {
+            assert_eq!(entry(Source::Path, path).origin(), Origin::Directory { path: Some(path) });
+        }
+    }
+
+    #[test]
+    fn a_git_repository_has_no_hash_even_if_the_file_states_one() {
+        let with_hash = |source| Entry { digests: [Digest::of(b"a").into()].into(), ..entry(source, "https://git.example/a") };
+        assert_eq!(with_hash(Source::Url).sha256(), [Digest::of(b"a")].into());
+        assert_eq!(with_hash(Source::Git).sha256(), [].into());
+    }
 }
