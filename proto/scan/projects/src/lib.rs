@@ -14,6 +14,7 @@ mod checkout;
 mod earlier;
 mod git;
 mod history;
+mod ignored;
 mod manifest;
 mod names;
 mod read;

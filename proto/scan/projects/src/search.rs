@@ -9,6 +9,7 @@ use quorate_lockfile::project::{NAMES, Open};
 
 use crate::actions::{ActionFile, ActionSource, repository_of};
 use crate::boundary::Boundary;
+use crate::ignored::IgnoreFiles;
 use crate::manifest::{comparable, mentions, required};
 use crate::names::{Family, Kind, is_no_project, kind};
 use crate::read::is_missing;
@@ -229,9 +230,10 @@ struct Walk {
 
 fn walk(folder: &Path, excluded: Gitignore, skip: Skip) -> Walk {
     let mut builder = WalkBuilder::new(folder);
-    // Only the project's own rules count, so that every machine reads the same files.
-    builder.standard_filters(false).git_ignore(skip == Skip::Ignored).require_git(false).filter_entry(move |entry| {
-        let is_foreign = if skip == Skip::Ignored { is_no_project(entry.path()) } else { entry.file_name() == ".git" };
+    let ignore_files = IgnoreFiles::default();
+    builder.standard_filters(false).filter_entry(move |entry| {
+        let is_foreign =
+            if skip == Skip::Ignored { is_no_project(entry.path()) || ignore_files.ignore(entry) } else { entry.file_name() == ".git" };
         !is_foreign && !excluded.matched(entry.path(), is_folder(entry)).is_ignore()
     });
     let mut walk = Walk::default();

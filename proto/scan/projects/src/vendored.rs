@@ -13,6 +13,7 @@ use quorate_proto::machine_code::MachineCode;
 use quorate_proto::{PackageType, Purl};
 use serde_json::Value;
 
+use crate::ignored::IgnoreFiles;
 use crate::search::Root;
 use crate::tracked::Tracked;
 use crate::{Search, SearchError, open_regular};
@@ -171,9 +172,11 @@ fn npm_package_around(parts: &[&str]) -> Option<String> {
 fn paths_below(root: &Root) -> BTreeSet<PathBuf> {
     let mut builder = WalkBuilder::new(&root.path);
     let excluded = root.excluded.clone();
-    builder.standard_filters(false).git_ignore(true).require_git(false).filter_entry(move |entry| {
+    let ignore_files = IgnoreFiles::default();
+    builder.standard_filters(false).filter_entry(move |entry| {
         let is_directory = entry.file_type().is_some_and(|kind| kind.is_dir());
-        entry.file_name() != ".git" && excluded.as_ref().is_none_or(|patterns| !patterns.matched(entry.path(), is_directory).is_ignore())
+        let is_excluded = excluded.as_ref().is_some_and(|patterns| patterns.matched(entry.path(), is_directory).is_ignore());
+        entry.file_name() != ".git" && !is_excluded && !ignore_files.ignore(entry)
     });
     // The search for dependency files reports the directories that cannot be listed, and a failure of git.
     let walked = builder.build().flatten().filter(|entry| entry.file_type().is_some_and(|kind| !kind.is_dir()));

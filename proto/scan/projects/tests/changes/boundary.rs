@@ -87,6 +87,17 @@ fn a_dangling_link_that_leads_out_is_not_a_missing_file() {
 }
 
 #[test]
+fn a_gitignore_that_is_a_link_ignores_nothing() {
+    let repository = Repository::with(&[("patterns", "build/\n")]);
+    repository.write(&[("build/requirements.txt", "demo==1\n")]);
+    symlink("patterns", repository.path(".gitignore")).unwrap();
+    assert_eq!(found(&repository.path("")), ["demo"]);
+    fs::rename(repository.path("patterns"), repository.path(".gitignore")).unwrap();
+    repository.write(&[("requirements.txt", "other==1\n")]);
+    assert_eq!(found(&repository.path("")), ["other"]);
+}
+
+#[test]
 fn without_a_repository_only_dependency_files_beside_the_project_are_read() {
     let directory = Repository::with(&[("far.txt", SECRET), ("work/token", SECRET), ("work/notes/token.txt", SECRET)]);
     directory.write(&[("work/base.txt", "a==1\n"), ("work/lib/requirements.txt", "a==1\n")]);
