@@ -517,6 +517,11 @@ impl Passage {
         Self { permission, clause, remark, passes_from: None }
     }
 
+    /// Returns whether a risk signal or a cooldown holds the file.
+    pub const fn is_hold(&self) -> bool {
+        matches!(self.clause, Clause::Departure | Clause::Unchecked | Clause::Fresh)
+    }
+
     /// Whether the file passes only because the caller accepts unknown files. Callers show a warning.
     pub fn passes_as_unknown(&self) -> bool {
         self.permission == Permission::Pass && matches!(self.clause, Clause::TooYoung | Clause::Undecided)

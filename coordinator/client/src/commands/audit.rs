@@ -14,18 +14,18 @@ use quorate_audit::{AuditOptions, Installed};
 use quorate_lockfile::project::{self, Item, Project};
 use quorate_lockfile::target::Names;
 use quorate_lockfile::{Entry, Reading};
-use quorate_report::text::{Paint, json_line, visible};
+use quorate_report::text::{Paint, json_line};
 use quorate_report::{Report, RowState};
 use quorate_scan::collect::verdicts::{VerdictSource, Verdicts};
-use quorate_scan::select::VerdictAudit;
 use quorate_scan::select::against::against_lists;
 use quorate_scan::select::project::Project as SelectedProject;
+use quorate_scan::select::{VerdictAudit, tell};
 use quorate_scan::settings::sources::ActionSources;
 use quorate_scan::{Extension, Invocation, Mode, ScanOptions};
 use quorate_tally::advisories::Scope;
 use quorate_verify::Verifier;
 
-use crate::output::answer::{Answer, say};
+use crate::output::answer::Answer;
 use crate::output::exit::Exit;
 use crate::output::format::FormatName;
 use crate::output::progress::try_map;
@@ -194,9 +194,7 @@ impl VerdictSource for Network<'_> {
                      `quorate-node audit` and the gate check the bytes"
                 ));
             }
-            for note in notes {
-                say(&format!("note: {}", visible(&note)));
-            }
+            tell(&notes);
             Ok(found)
         })
     }

@@ -81,3 +81,13 @@ fn a_rebuild_without_the_node_says_how_to_get_it() {
     let advice = if cfg!(target_os = "linux") { "cargo install --locked --path node" } else { "--rebuild needs Linux" };
     assert!(code == Some(2) && table.is_empty() && notes.contains(advice), "{table}{notes}");
 }
+
+#[cfg(target_os = "linux")]
+#[test]
+fn a_node_that_does_not_know_the_command_is_named_as_one_of_another_release() {
+    let (world, _) = World::upgraded(Lock::Npm);
+    std::fs::hard_link(QUORATE, world.path("quorate")).or_else(|_| std::fs::copy(QUORATE, world.path("quorate")).map(drop)).unwrap();
+    std::os::unix::fs::symlink("/bin/false", world.path("quorate-node")).unwrap();
+    let (code, table, notes) = run(world.command(world.path("quorate")).args(["scan", "--rebuild=all"]));
+    assert!(code == Some(2) && table.is_empty() && notes.contains("is of another release than `quorate`"), "{table}{notes}");
+}

@@ -28,7 +28,10 @@ pub(super) async fn run(args: &Args) -> anyhow::Result<ExitCode> {
         Err(error) if error.is::<Interrupted>() => return Ok(ExitCode::from(crate::cli::FAILED)),
         failures => failures?,
     };
-    audit.hand_over(&args.results_path()?, &list.releases, &list.audit_arguments)?;
+    if audit.hand_over(&args.results_path()?, &list.releases, &list.audit_arguments)? > 0 {
+        // The scan's report follows.
+        eprintln!();
+    }
     crate::cli::print(&json_line(&audit.rebuilt(list.releases.iter(), failures)))?;
     Ok(ExitCode::SUCCESS)
 }

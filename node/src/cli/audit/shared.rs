@@ -41,15 +41,16 @@ impl Audit {
         Rebuilt { findings: releases.map(release).collect(), policy: self.results.policy().digest() }
     }
 
-    /// Writes the signed results about `releases` to a file, and prints the commands with which others use them.
-    pub(super) fn hand_over(&self, path: &Path, releases: &BTreeSet<Purl>, audit_arguments: &[String]) -> anyhow::Result<()> {
-        if self.results.write(path, releases)? > 0 {
+    /// Writes the signed results about `releases` to a file, and prints the commands with which others use them. Returns their number.
+    pub(super) fn hand_over(&self, path: &Path, releases: &BTreeSet<Purl>, audit_arguments: &[String]) -> anyhow::Result<usize> {
+        let written = self.results.write(path, releases)?;
+        if written > 0 {
             let path = path.display().to_string();
             let arguments = [std::slice::from_ref(&path), audit_arguments].concat().join(" ");
             eprintln!("\nSigned results: {path}\nOthers can use them, and need no node:");
             eprintln!("  quorate policy init --operator {}={}", self.results.name(), self.results.operator());
-            eprintln!("  quorate audit --results {arguments}\n");
+            eprintln!("  quorate audit --results {arguments}");
         }
-        Ok(())
+        Ok(written)
     }
 }

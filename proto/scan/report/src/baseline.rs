@@ -10,6 +10,7 @@ use serde::Deserialize;
 use serde::de::Error as _;
 
 use crate::report::SCHEMA_VERSION;
+use crate::result::PackageResult;
 use crate::row::{Outcome, Row};
 use crate::state::RowState;
 
@@ -55,8 +56,13 @@ impl Baseline {
         Ok(baseline)
     }
 
+    /// Returns whether the earlier report had the finding of `result`, which is about `entry` in the dependency file `file`.
+    pub fn accepts(&self, result: &PackageResult, file: &str, entry: &Entry) -> bool {
+        !self.0.is_empty() && self.has(&result.row(file, entry))
+    }
+
     /// Returns whether the earlier report had the same finding, with the same doubted files. What was not read or checked never counts.
-    pub fn has(&self, row: &Row) -> bool {
+    fn has(&self, row: &Row) -> bool {
         let can_be_accepted = row.outcome > Outcome::Ignored && !row.is(RowState::NotRead) && !row.is(RowState::NotLookedAt);
         // Reports of earlier releases name no digests.
         can_be_accepted && self.0.get(&Finding::of(row)).is_some_and(|digests| digests.is_empty() || row.digests.is_subset(digests))

@@ -11,7 +11,7 @@ use quorate_tally::passage::Passage;
 
 use crate::action::ReferenceFinding;
 use crate::reason::Reason;
-use crate::row::{OtherFile, Outcome, Row, is_hold, name_of};
+use crate::row::{OtherFile, Outcome, Row, name_of};
 use crate::state::RowState;
 use crate::substitute::Substitute;
 
@@ -142,7 +142,7 @@ impl PackageResult {
     }
 
     fn is_held(&self) -> bool {
-        self.passage.as_ref().is_some_and(is_hold)
+        self.passage.as_ref().is_some_and(Passage::is_hold)
     }
 
     /// Puts the problems of a reference first. A nested action also gets its chain, because the row's line has only the first link.

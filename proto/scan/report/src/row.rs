@@ -209,7 +209,7 @@ impl Row {
     /// Shows an answer in the row.
     #[must_use]
     pub fn showing(self, passage: &Passage) -> Self {
-        Self { outcome: Outcome::of_passage(passage), reason: passage.explain(&self.reason), is_held: is_hold(passage), ..self }
+        Self { outcome: Outcome::of_passage(passage), reason: passage.explain(&self.reason), is_held: passage.is_hold(), ..self }
     }
 
     /// The same package in another state.
@@ -258,9 +258,4 @@ impl Row {
 /// Returns an entry's package URL, or else its name or location.
 pub(crate) fn name_of(entry: &Entry) -> String {
     entry.purl.as_ref().map(Purl::to_string).or_else(|| entry.name.clone()).or_else(|| entry.location.clone()).unwrap_or_default()
-}
-
-/// Returns whether a risk signal or a cooldown holds a package with this passage.
-pub(crate) fn is_hold(passage: &Passage) -> bool {
-    matches!(passage.clause, Clause::Departure | Clause::Unchecked | Clause::Fresh)
 }

@@ -93,7 +93,7 @@ pub(crate) fn decide<'a>(facts: &'a PackageFacts<'a>, criteria: &Criteria<'_>) -
     let acceptance = Acceptance::of(&result, facts.entry(), &reviewed).filter(|_| !facts.imported.lacks_comparison);
     if acceptance.as_ref().is_some_and(|line| criteria.accepted.has(line)) {
         result.accepted_by = Some(AcceptedBy::Review);
-    } else if facts.malware.is_empty() && criteria.baseline.has(&result.row(&facts.item.file, facts.entry())) {
+    } else if facts.malware.is_empty() && criteria.baseline.accepts(&result, &facts.item.file, facts.entry()) {
         result.accepted_by = Some(AcceptedBy::Baseline);
     }
 

@@ -42,10 +42,9 @@ pub(crate) fn of_checks(
         actions::describe(&mut assessment, one, &project.references);
         (Row { look: review::look(one), review: Some(Box::new(review::of(one, project.standards.mode))), ..row(one) }, assessment)
     };
-    let report = match policy_of_rebuilds {
-        Some(policy) => Report::of_scan(decided.iter().map(describe).collect(), policy),
-        None => Report::of_scan(decided.iter().map(describe).collect(), project.advice.policy.digest()).without_builds(),
-    };
+    let report =
+        Report::of_scan(decided.iter().map(describe).collect(), policy_of_rebuilds.unwrap_or_else(|| project.advice.policy.digest()));
+    let report = if policy_of_rebuilds.is_some() { report } else { report.without_builds() };
     let report = report.with_trust(store.trust_check()).with_osv(store.osv_check()).with_network(network.check.clone());
     project.comparison.mark(report.for_target(&project.target))
 }

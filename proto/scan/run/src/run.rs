@@ -176,13 +176,13 @@ async fn by_checks(
     Ok(print::of_checks(&decided, &store, options.audit.baseline.as_deref(), policy_of_rebuilds))
 }
 
-/// Returns the facts about each package. The project's history is searched only for packages that a cooldown holds, because that is slow.
+/// Returns the facts about each package. The project's history is slow to search, so only held Go modules get their first pin.
 fn facts<'a>(store: &EvidenceStore<'a>) -> Vec<PackageFacts<'a>> {
     let project = &store.known.project;
     let criteria = criteria(project, &project.accepted);
     let of_item = |item| {
         let mut facts = store.facts(item);
-        if decide(&facts, &criteria).hold_ends().is_some() {
+        if facts.entry().sums().next().is_some() && decide(&facts, &criteria).hold_ends().is_some() {
             facts.start_cooldown_at_first_pin(project);
         }
         facts

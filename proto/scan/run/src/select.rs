@@ -178,7 +178,8 @@ fn mark_private(items: &mut [Item], declared: &PrivateScopes, arguments: &[PathB
     Ok(private)
 }
 
-fn tell(notes: &[String]) {
+/// Prints remarks for people on standard error.
+pub fn tell(notes: &[String]) {
     for note in notes {
         eprintln!("note: {}", visible(note));
     }

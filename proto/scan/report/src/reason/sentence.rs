@@ -1,4 +1,4 @@
-//! The words for each reason. They become the member `reason` of a report, and no code reads them back.
+//! The words for each reason. They become the member `reason` of a report.
 
 use super::Reason;
 use crate::text::count;

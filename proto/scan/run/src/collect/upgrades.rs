@@ -78,8 +78,7 @@ impl<'a> Upgrade<'a> {
         if file.code.is_some() || file.account().is_none() {
             return false;
         }
-        let is_held =
-            matches!(self.known.outlook(self.package, file, self.cache).clause, Clause::Departure | Clause::Unchecked | Clause::Fresh);
+        let is_held = self.known.outlook(self.package, file, self.cache).is_hold();
         is_held || (self.known.project.standards.since().is_some() && !file.conclusion.state.is_verified())
     }
 
