@@ -14,7 +14,7 @@ use serde::Serialize;
 use self::ban::Ban;
 use self::confined::{Engine, Step};
 use crate::proxy::describe;
-use crate::sandbox::{self, Finished, Limits, Network, Sandbox, SandboxError, find_in_path};
+use crate::sandbox::{self, Finished, Limits, Network, Sandbox, SandboxError};
 
 mod ban;
 mod confined;
@@ -230,7 +230,7 @@ fn user_ranges() -> Finding {
         let owners = fs::read_to_string(file).unwrap_or_default();
         owners.lines().filter_map(|line| line.split(':').next()).any(|owner| owner == name || owner == number)
     };
-    let missing_tool = ["newuidmap", "newgidmap"].into_iter().find(|tool| find_in_path(tool).is_none());
+    let missing_tool = ["newuidmap", "newgidmap"].into_iter().find(|tool| quorate_programs::find(tool).is_err());
     let missing_range = ["/etc/subuid", "/etc/subgid"].into_iter().find(|file| !has_range(file));
     let (found, install) = match (missing_tool, missing_range) {
         _ if has_no_new_privileges() => (Err("no-new-privileges keeps newuidmap from working".into()), None),
@@ -269,7 +269,7 @@ fn try_sandbox(config: &sandbox::Config) -> Result<Finished, SandboxError> {
 }
 
 fn install(package: &str) -> Option<String> {
-    find_in_path("apt-get").map(|_| as_root(&format!("apt-get install --yes {package}")))
+    quorate_programs::find("apt-get").ok().map(|_| as_root(&format!("apt-get install --yes {package}")))
 }
 
 fn as_root(command: &str) -> String {
@@ -295,7 +295,7 @@ mod tests {
         assert!(!is_ready(std::slice::from_ref(&finding)));
         let text = render_human(std::slice::from_ref(&finding));
         assert!(text.contains("missing  git") && text.contains("fetches sources"), "{text}");
-        if find_in_path("apt-get").is_some() {
+        if quorate_programs::find("apt-get").is_ok() {
             assert!(text.contains("apt-get install --yes git"), "{text}");
         }
     }

@@ -337,7 +337,7 @@ impl Sandbox {
         }
         let bwrap = match &config.bwrap {
             Some(path) => path.clone(),
-            None => find_in_path("bwrap").ok_or(SandboxError::NoBubblewrap)?,
+            None => quorate_programs::find("bwrap").map_err(|_| SandboxError::NoBubblewrap)?,
         };
         let init_binary = match &config.init_binary {
             Some(path) => path.clone(),
@@ -363,8 +363,4 @@ impl Sandbox {
             None => Ok(()),
         }
     }
-}
-
-pub(crate) fn find_in_path(program: &str) -> Option<PathBuf> {
-    quorate_programs::find(program).ok()
 }

@@ -8,7 +8,6 @@ use tokio::process::Command;
 
 use crate::build_dir::{BuildError, Failure};
 use crate::ecosystems::npm::rebuild::bench::Equipment;
-use crate::sandbox::find_in_path;
 use quorate_proto::result::Phase;
 
 /// Finds `node` and `npm` in `PATH` and follows links to the real files.
@@ -29,8 +28,8 @@ pub async fn machine() -> Result<Equipment, BuildError> {
 }
 
 fn program(name: &str) -> Result<PathBuf, BuildError> {
-    let found = find_in_path(name).and_then(|path| path.canonicalize().ok());
-    found.ok_or_else(|| Failure::found(Phase::Plan, format!("{name} is not in PATH; install it")).into())
+    let found = quorate_programs::find(name).and_then(|path| path.canonicalize());
+    found.map_err(|_| Failure::found(Phase::Plan, format!("{name} is not in PATH; install it")).into())
 }
 
 /// Reads the version that `npm --version` would print, because starting npm takes a fifth of a second.

@@ -21,7 +21,7 @@ use crate::ecosystems::npm::proxy::PORT;
 use crate::fetch::Inputs;
 use crate::proxy::{FetchedFile, Proxy};
 use crate::rebuild::blocking;
-use crate::sandbox::{Mode, Root, find_in_path};
+use crate::sandbox::{Mode, Root};
 
 const BUILD: &str = include_str!("build.sh");
 const NAMES: [&str; 2] = ["Containerfile", "Dockerfile"];
@@ -127,7 +127,7 @@ impl Plan {
 impl Builder {
     /// `None` if buildah is not installed.
     pub(crate) async fn find() -> Option<Self> {
-        let path = find_in_path("buildah")?.canonicalize().ok()?;
+        let path = quorate_programs::find("buildah").ok()?.canonicalize().ok()?;
         let mut buildah = tokio::process::Command::from(quorate_programs::command(&path).ok()?);
         let said = buildah.arg("--version").kill_on_drop(true).output().await.ok()?.stdout;
         Some(Self { tool: tool("buildah", String::from_utf8(said).ok()?.split(' ').nth(2)?, None), path })
