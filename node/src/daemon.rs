@@ -43,7 +43,6 @@ use quorate_registries::http::authorities;
 use quorate_tally::{Policy, PolicyError};
 use quorate_tlog::VerifierKey;
 use serde::{Deserialize, Serialize};
-use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::{Notify, watch};
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, MissedTickBehavior};
@@ -198,10 +197,9 @@ pub enum DaemonError {
 /// Runs a node until SIGTERM or SIGINT, or until an error that it must not continue after.
 pub async fn run(config: Config, first: FirstSignature) -> Result<(), DaemonError> {
     // Before the start: a node whose `ready.json` exists must end cleanly.
-    let failed = |source| DaemonError::Io { path: "signals".into(), source };
-    let signals = [signal(SignalKind::terminate()).map_err(failed)?, signal(SignalKind::interrupt()).map_err(failed)?];
+    let stop = quorate_listen::stop_signal().map_err(|source| DaemonError::Io { path: "signals".into(), source })?;
     let mut daemon = Daemon::start(config, first).await?;
-    let outcome = daemon.work(signals).await;
+    let outcome = daemon.work(stop).await;
     daemon.stop().await;
     outcome
 }
@@ -336,15 +334,15 @@ impl Daemon {
         Ok(())
     }
 
-    async fn work(&mut self, [mut terminate, mut interrupt]: [Signal; 2]) -> Result<(), DaemonError> {
+    async fn work(&mut self, stop: impl Future<Output = ()>) -> Result<(), DaemonError> {
+        let mut stop = std::pin::pin!(stop);
         let mut halted = self.feeds.halted();
         let mut round = tokio::time::interval(QUEUE_EVERY);
         round.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut count = tokio::time::interval(COUNT_EVERY);
         loop {
             tokio::select! {
-                _ = terminate.recv() => return Ok(()),
-                _ = interrupt.recv() => return Ok(()),
+                () = &mut stop => return Ok(()),
                 // A peer may have shown a second history before this loop began.
                 reason = async { halted.wait_for(Option::is_some).await.map(|reason| reason.clone().unwrap_or_default()) } => {
                     return Err(FeedError::Halted { reason: reason.map_err(|_| DaemonError::Task)? }.into());

@@ -7,7 +7,7 @@ use axum::Router;
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
 use quorate_durable::{Access, Draft, Flush};
-use quorate_listen::{Limits, Switch};
+use quorate_listen::{Limits, Switch, stop_signal};
 use serde::Serialize;
 use tokio::net::TcpListener;
 use tokio::sync::oneshot;
@@ -56,7 +56,7 @@ impl Server {
         let tls = config.load_tls()?;
         let listener = TcpListener::bind(config.listen).await.with_context(|| format!("listening on {}", config.listen))?;
         let url = config.url_of(listener.local_addr().context("reading the listening address")?);
-        let told_to_stop = stop_signal()?.boxed();
+        let told_to_stop = stop_signal().context("listening for signals")?.boxed();
         let routes = Switch::new(Router::new());
         let served = routes.router();
         let limits = Limits { connections_max: config.limits.connections_max, ..Limits::default() };
@@ -103,17 +103,4 @@ impl Server {
             self.serving.abort();
         }
     }
-}
-
-/// Catches SIGTERM and SIGINT from now on. The future resolves at the first of them.
-fn stop_signal() -> anyhow::Result<impl Future<Output = ()>> {
-    use tokio::signal::unix::{SignalKind, signal};
-    let mut terminate = signal(SignalKind::terminate()).context("listening for signals")?;
-    let mut interrupt = signal(SignalKind::interrupt()).context("listening for signals")?;
-    Ok(async move {
-        tokio::select! {
-            _ = terminate.recv() => {}
-            _ = interrupt.recv() => {}
-        }
-    })
 }

@@ -10,7 +10,6 @@ use quorate_engine::pipeline::{Engine, EngineConfig, Forges, Job};
 use quorate_proto::network::DebianAddresses;
 use quorate_registries::cache::Cache;
 use quorate_registries::http::client::introduce;
-use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::watch;
 use tokio::task::{JoinSet, spawn_blocking};
 use tokio::time::{Instant, sleep, timeout};
@@ -68,13 +67,7 @@ pub async fn run(settings: Settings) -> anyhow::Result<()> {
 /// The same for a worker that may pull build images from these repositories.
 pub async fn run_with_images(settings: Settings, image_repositories: Vec<ImageRepository>) -> anyhow::Result<()> {
     let Settings { line, mut engine, forges, jobs, shared_cache, cache_bytes_max } = settings;
-    let (mut terminate, mut interrupt) = (signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?);
-    let mut told = std::pin::pin!(async {
-        tokio::select! {
-            _ = terminate.recv() => {}
-            _ = interrupt.recv() => {}
-        }
-    });
+    let mut told = std::pin::pin!(quorate_listen::stop_signal()?);
     let link = Link::to(&line)?;
     let welcome = tokio::select! {
         welcome = patiently(|| async { link.clone().hello().await }) => welcome.with_context(|| format!("joining {}", line.address))?,

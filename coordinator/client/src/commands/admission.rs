@@ -16,7 +16,7 @@ use quorate_verify::{Server, Trust};
 use tokio::net::TcpListener;
 
 use super::audit::images::architectures;
-use super::gate::{end, rebuild, start};
+use super::gate::{rebuild, start};
 use crate::output::answer::Answer;
 use crate::output::exit::Exit;
 
@@ -88,7 +88,7 @@ pub(crate) async fn serve(trust: Trust, server: Option<Server>, args: &Args) -> 
     }
     let listener = TcpListener::bind(args.listen).await.with_context(|| format!("listening on {}", args.listen))?;
     eprintln!("The webhook is open at https://{}/, in the mode `{}`.", listener.local_addr()?, word(&mode));
-    admission.serve(listener, tls, end()?).await;
+    admission.serve(listener, tls, quorate_listen::stop_signal().context("waiting for signals")?).await;
     Ok(Answer { stdout: String::new(), notes: Vec::new(), exit: Exit::Met })
 }
 

@@ -17,7 +17,6 @@ use quorate_proto::Purl;
 use quorate_tally::policy::{GateMode, GateRules, Unknown};
 use quorate_verify::{Server, Trust};
 use tokio::net::TcpListener;
-use tokio::signal::unix::{SignalKind, signal};
 
 use crate::input::settings::user_folder;
 use crate::output::answer::Answer;
@@ -82,7 +81,8 @@ pub(crate) async fn serve(trust: Trust, policy_path: Option<PathBuf>, server: Op
     eprint!("{}", greeting(&address.to_string(), &rules, &upstreams));
     let gate = Gate::open(&folder, args.cache_gib << 30, &policy, Box::new(judge), rebuild(args.node.clone()))
         .with_context(|| format!("opening the directory `{}`", folder.display()))?;
-    quorate_gate::serve_following(listener, gate, upstreams.found, followed, end()?).await.context("answering package clients")?;
+    let stop = quorate_listen::stop_signal().context("waiting for signals")?;
+    quorate_gate::serve_following(listener, gate, upstreams.found, followed, stop).await.context("answering package clients")?;
     Ok(Answer { stdout: String::new(), notes: Vec::new(), exit: Exit::Met })
 }
 
@@ -156,15 +156,4 @@ fn enqueue(folder: &Path, release: &Purl) {
         Ok(output) => tracing::warn!(%release, "`quorate-node enqueue` failed: {}", String::from_utf8_lossy(&output.stderr).trim()),
         Err(error) => tracing::warn!(%release, "`quorate-node` cannot be started: {error}"),
     }
-}
-
-/// Ends when the process is asked to.
-pub(super) fn end() -> anyhow::Result<impl Future<Output = ()> + Send + 'static> {
-    let mut terminate = signal(SignalKind::terminate()).context("waiting for signals")?;
-    Ok(async move {
-        tokio::select! {
-            _ = tokio::signal::ctrl_c() => {}
-            _ = terminate.recv() => {}
-        }
-    })
 }

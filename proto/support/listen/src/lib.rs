@@ -1,5 +1,5 @@
 //! What the node's daemon and the coordinator do alike: serve HTTP to strangers, with limits on the number and duration of
-//! connections, and read paths in their configuration ([`at_home`]).
+//! connections, read paths in their configuration ([`at_home`]), and wait for a request to stop ([`stop_signal`]).
 //!
 //! In scope: connections ([`serve`]), replacing routes ([`Switch`]), the fair sharing of scarce resources, such as memory for
 //! incoming requests ([`Shares`]), and the formats of `/metrics` ([`metrics()`]). Out of scope: other requests and the cost of their
@@ -15,6 +15,7 @@ pub mod connections;
 pub mod metrics;
 pub mod paths;
 pub mod shares;
+mod stop;
 mod switch;
 pub mod tls;
 
@@ -22,5 +23,6 @@ pub use connections::{Limits, serve, serve_with};
 pub use metrics::metrics;
 pub use paths::at_home;
 pub use shares::{Lost, Share, Shares};
+pub use stop::stop_signal;
 pub use switch::Switch;
 pub use tls::Tls;
