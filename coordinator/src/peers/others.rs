@@ -12,6 +12,7 @@ use tokio::time::sleep;
 use super::confirmers::Confirmers;
 use super::old_copy::{Elsewhere, OldCopy};
 use super::witnesses::Witnesses;
+use crate::outbound::read_body;
 use crate::store::Store;
 
 /// Pause between two rounds of questions to witnesses and mirrors, and the time limit of a mirror's answer.
@@ -95,44 +96,11 @@ impl Others {
         let place = format!("{}/checkpoint", mirror.trim_end_matches('/'));
         let note = if mirror.contains("://") {
             let client = reqwest::Client::builder().timeout(MIRROR_WAIT).build().ok()?;
-            read_note(client.get(&place).send().await.ok()?).await?
+            read_body(client.get(&place).send().await.ok()?, NOTE_BYTES_MAX).await?
         } else {
             fs::read(&place).ok()?
         };
         let (theirs, ours) = (Checkpoint::open(&note, &self.log).ok()?.head().size, self.store.log().published().head.size);
         Some(if self.store.is_shorter_than(theirs)? { Err(OldCopy { who: format!("mirror `{mirror}`"), theirs, ours }) } else { Ok(()) })
-    }
-}
-
-/// Reads the whole body of a response. Returns `None` if the transfer fails, or if the body is longer than a signed note can be.
-async fn read_note(mut response: reqwest::Response) -> Option<Vec<u8>> {
-    let mut note = Vec::new();
-    while let Some(chunk) = response.chunk().await.ok()? {
-        if note.len() + chunk.len() > NOTE_BYTES_MAX {
-            return None;
-        }
-        note.extend_from_slice(&chunk);
-    }
-    Some(note)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn response(chunks: Vec<std::io::Result<Vec<u8>>>) -> reqwest::Response {
-        axum::http::Response::new(reqwest::Body::wrap_stream(futures::stream::iter(chunks))).into()
-    }
-
-    #[tokio::test]
-    async fn a_checkpoint_that_arrives_in_several_chunks_is_read_whole() {
-        let chunks = vec![Ok(b"origin\n".to_vec()), Ok(b"12\n".to_vec())];
-        assert_eq!(read_note(response(chunks)).await.as_deref(), Some(b"origin\n12\n".as_slice()));
-    }
-
-    #[tokio::test]
-    async fn an_oversized_or_interrupted_body_is_not_an_answer() {
-        assert!(read_note(response(vec![Ok(vec![0; NOTE_BYTES_MAX]), Ok(vec![0])])).await.is_none());
-        assert!(read_note(response(vec![Ok(vec![0]), Err(std::io::ErrorKind::ConnectionReset.into())])).await.is_none());
     }
 }

@@ -9,7 +9,7 @@ use quorate_tlog::{AddCheckpoint, CosignerKey, NoteSignature, SignedNote, TreeVi
 use reqwest::Client;
 
 use super::WitnessesError;
-use crate::outbound::client;
+use crate::outbound::{client, read_body};
 use crate::store::Store;
 use crate::store::leaves::Published;
 
@@ -112,7 +112,8 @@ impl Asked {
         let sent = self.client.post(&self.url).body(request.to_string()).send().await;
         let Ok(response) = sent else { return Answer::Refused("unreachable") };
         let status = response.status().as_u16();
-        let Some(body) = body(response).await else { return Answer::Refused("unreadable") };
+        let body = read_body(response, ANSWER_BYTES_MAX).await.and_then(|body| String::from_utf8(body).ok());
+        let Some(body) = body else { return Answer::Refused("unreadable") };
         match status {
             200 => self.cosignature(request.note(), &body).map_or(Answer::Refused("bad-cosignature"), Answer::Cosigned),
             // SPEC tlog-witness: 409 has the size of the latest cosigned checkpoint, followed by a newline.
@@ -137,15 +138,4 @@ impl Asked {
 fn request(store: &Store, head: TreeHead, note: &[u8], old: u64) -> Option<AddCheckpoint> {
     let (_, proof) = TreeView::new(head, store.log()).ok()?.consistency(old).ok()?;
     Some(AddCheckpoint::new(old, proof, SignedNote::parse(note).ok()?))
-}
-
-async fn body(mut response: reqwest::Response) -> Option<String> {
-    let mut body = Vec::new();
-    while let Some(piece) = response.chunk().await.ok()? {
-        if body.len() + piece.len() > ANSWER_BYTES_MAX {
-            return None;
-        }
-        body.extend_from_slice(&piece);
-    }
-    String::from_utf8(body).ok()
 }
