@@ -3,6 +3,8 @@
 //! Keys begin with a letter and a slash. Texts of any length are hashed, so that keys and values stay short. A changed key or value
 //! is a new version of the index. `docs/spec/coordinator-storage.md`, section "Rows".
 
+// Keys leave out qualifiers and subpath, because a mirror's copy of a bad release is as bad.
+pub(crate) use quorate_lockfile::release::unqualified;
 use quorate_proto::{ArtifactId, ArtifactSlot, Digest, ModuleSum, NodeId, OperatorId, Purl, Timestamp};
 use quorate_tally::history::{self, Past};
 use quorate_tally::share::Kind;
@@ -262,14 +264,6 @@ pub(crate) fn package_prefix(package: &Purl) -> Vec<u8> {
 /// Spares a search the other versions of a package. Two versions with one key do no harm.
 fn version_key(version: &str) -> [u8; 8] {
     *Digest::of(version.as_bytes()).as_bytes().first_chunk().expect("a digest is longer")
-}
-
-/// A package URL without qualifiers and subpath, because a mirror's copy of a bad release is as bad. In canonical form, `?` and `#`
-/// occur only before those parts.
-pub(crate) fn unqualified(package: &Purl) -> String {
-    let mut text = package.to_string();
-    text.truncate(text.find(['?', '#']).unwrap_or(text.len()));
-    text
 }
 
 pub(crate) fn package(package: &Purl, artifact: &ArtifactKey) -> Vec<u8> {
