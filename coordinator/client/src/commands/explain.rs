@@ -23,6 +23,7 @@ use quorate_verify::trust::Trust;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
+use super::affected::proof::{changes_of, report_of};
 use crate::input::target::{TARGETS, Target, find_all};
 use crate::output::answer::Answer;
 use crate::output::exit::Exit;
@@ -181,14 +182,7 @@ async fn fetch_reports<R: DeserializeOwned>(
 /// Fetches the reports of differences, and those of the source comparisons.
 async fn fetch_details(session: &Session, assessments: &[Assessment]) -> (Reports, Diffs) {
     let reports = fetch_reports(session, assessments, report_of).await;
-    (reports, fetch_reports(session, assessments, |statement| statement.result().account.as_ref()?.report).await)
-}
-
-fn report_of(statement: &VerifiedStatement) -> Option<Digest> {
-    match &statement.result().outcome {
-        Outcome::Different { differences, .. } => differences.report,
-        _ => None,
-    }
+    (reports, fetch_reports(session, assessments, changes_of).await)
 }
 
 /// The results that votes are based on.

@@ -69,10 +69,7 @@ pub(crate) async fn all(server: &Server) -> Result<Vec<LoggedDeclaration>, Serve
 
 /// The advisories and vouches that a key has declared under an id, and has not taken back.
 pub(crate) async fn in_force(server: &Server, signer: SignerId, id: &str) -> Result<Vec<VerifiedDeclaration>, ServerError> {
-    let own: Vec<_> = all(server).await?.into_iter().map(|said| said.declared).filter(|declared| declared.signer() == signer).collect();
-    let taken_back = taken_back(&own);
-    let is_meant = |declared: &VerifiedDeclaration| declared.declaration().id() == Some(id) && !taken_back.contains(&declared.digest());
-    Ok(own.into_iter().filter(is_meant).collect())
+    unretracted(server, |said| said.signer() == signer && said.id() == Some(id)).await
 }
 
 /// The statements that their own signers have taken back.
@@ -88,10 +85,13 @@ pub(crate) fn taken_back<'d>(declared: impl IntoIterator<Item = &'d VerifiedDecl
 
 /// The vouches of both kinds that are wanted, and that nobody has taken back. Oldest first.
 pub(crate) async fn vouches(server: &Server, is_wanted: impl Fn(&Declaration) -> bool) -> Result<Vec<VerifiedDeclaration>, ServerError> {
+    unretracted(server, |said| matches!(said, Declaration::Vouch(_) | Declaration::PackageVouch(_)) && is_wanted(said)).await
+}
+
+async fn unretracted(server: &Server, is_wanted: impl Fn(&Declaration) -> bool) -> Result<Vec<VerifiedDeclaration>, ServerError> {
     let all: Vec<_> = all(server).await?.into_iter().map(|said| said.declared).collect();
     let taken_back = taken_back(&all);
-    let is_vouch = |said: &Declaration| matches!(said, Declaration::Vouch(_) | Declaration::PackageVouch(_)) && is_wanted(said);
-    Ok(all.into_iter().filter(|one| is_vouch(one.declaration()) && !taken_back.contains(&one.digest())).collect())
+    Ok(all.into_iter().filter(|one| is_wanted(one.declaration()) && !taken_back.contains(&one.digest())).collect())
 }
 
 /// Submits declarations. After an error the same command goes on with the rest, because those in the log are left out.

@@ -180,7 +180,7 @@ fn read_provenance(bytes: &[u8], statement: &VerifiedStatement) -> Result<Proven
 }
 
 /// The report of differences that a result names.
-fn report_of(statement: &VerifiedStatement) -> Option<Digest> {
+pub(crate) fn report_of(statement: &VerifiedStatement) -> Option<Digest> {
     match &statement.result().outcome {
         Outcome::Different { differences, .. } => differences.report,
         _ => None,
@@ -188,7 +188,7 @@ fn report_of(statement: &VerifiedStatement) -> Option<Digest> {
 }
 
 /// The report of a result's account.
-fn changes_of(statement: &VerifiedStatement) -> Option<Digest> {
+pub(crate) fn changes_of(statement: &VerifiedStatement) -> Option<Digest> {
     statement.result().account.as_ref()?.report
 }
 
