@@ -67,11 +67,8 @@ impl BlobStore {
     /// Returns the file with this digest, if it exists and is undamaged.
     pub fn get(&self, digest: Digest) -> Result<Option<Vec<u8>>, BlobError> {
         let path = self.path(digest);
-        let bytes = match fs::read(&path) {
-            Ok(bytes) => bytes,
-            Err(e) if e.kind() == io::ErrorKind::NotFound => return Ok(None),
-            Err(source) => return Err(BlobError::Io { path, source }),
-        };
+        let found = durable::found(fs::read(&path)).map_err(|source| BlobError::Io { path: path.clone(), source })?;
+        let Some(bytes) = found else { return Ok(None) };
         if Digest::of(&bytes) == digest {
             return Ok(Some(bytes));
         }

@@ -4,7 +4,6 @@
 //! for example the mark of a feed. A folder without `format` has version 1. `docs/spec/feed.md`, section 3.
 
 use std::fs;
-use std::io;
 use std::path::{Path, PathBuf};
 
 use quorate_durable as durable;
@@ -53,11 +52,8 @@ fn marker_path(data_dir: &Path) -> PathBuf {
 /// The version that the folder names, if it names one.
 fn read_version(folder: Format, data_dir: &Path) -> Result<Option<u32>, StoredError> {
     let path = marker_path(data_dir);
-    match fs::read(&path) {
-        Ok(bytes) => stored::first_line(folder, &bytes).map(Some).map_err(StoredError::format(&path)),
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-        Err(error) => Err(StoredError::io(&path)(error)),
-    }
+    let Some(bytes) = durable::found(fs::read(&path)).map_err(StoredError::io(&path))? else { return Ok(None) };
+    stored::first_line(folder, &bytes).map(Some).map_err(StoredError::format(&path))
 }
 
 fn write_version(version: u32, data_dir: &Path) -> Result<(), StoredError> {
@@ -91,7 +87,8 @@ mod tests {
     fn each_step_runs_once_unless_it_was_interrupted() {
         let dir = tempfile::tempdir().unwrap();
         let folder = Format { version: 3, ..FOLDER };
-        let killed: [Step; 2] = [|dir| note(dir, "a"), |dir| note(dir, "b").and(Err(StoredError::io(dir)(io::Error::other("killed"))))];
+        let killed: [Step; 2] =
+            [|dir| note(dir, "a"), |dir| note(dir, "b").and(Err(StoredError::io(dir)(std::io::Error::other("killed"))))];
         let whole: [Step; 2] = [|dir| note(dir, "a"), |dir| note(dir, "b")];
         apply(folder, &killed, dir.path()).unwrap_err();
         apply(folder, &whole, dir.path()).unwrap();

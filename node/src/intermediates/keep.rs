@@ -88,11 +88,9 @@ impl Kept {
     /// Returns the intermediates of an own build, if they are stored.
     pub fn get(&self, task: &TaskId, class: EnvironmentClass) -> Result<Option<Intermediates>, KeptError> {
         let path = self.path(task, class);
-        match fs::read(&path) {
-            Ok(bytes) => Ok(decode(&bytes).map_err(StoredError::format(&path))?),
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-            Err(source) => Err(KeptError::Io { path, source }),
-        }
+        let found = durable::found(fs::read(&path)).map_err(|source| KeptError::Io { path: path.clone(), source })?;
+        let Some(bytes) = found else { return Ok(None) };
+        Ok(decode(&bytes).map_err(StoredError::format(&path))?)
     }
 
     fn path(&self, task: &TaskId, class: EnvironmentClass) -> PathBuf {

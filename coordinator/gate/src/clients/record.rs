@@ -147,11 +147,7 @@ impl Record {
 
 /// Reads a file, if it exists.
 pub(super) fn read(path: &Path) -> anyhow::Result<Option<String>> {
-    match fs::read_to_string(path) {
-        Ok(text) => Ok(Some(text)),
-        Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
-        Err(error) => Err(error).with_context(|| format!("reading `{}`", path.display())),
-    }
+    quorate_durable::found(fs::read_to_string(path)).with_context(|| format!("reading `{}`", path.display()))
 }
 
 /// Writes a file, or removes it if there is no text. A crash leaves the old file or the new one. Others' permissions stay, and a new
