@@ -1,7 +1,7 @@
 //! Starts other programs so that a scanned project can neither choose them nor get the secrets of a CI job through them.
 //!
 //! Many programs obey files in their working directory: rustup reads `rust-toolchain.toml`, and `python -m pip` imports `pip.py`. So every
-//! command from here runs in the [`neutral_directory`], and its program is never found through a relative entry of `PATH`. Paths in
+//! command from here runs in the [`neutral_directory`], and its program is never found in a directory of the project. Paths in
 //! arguments must therefore be absolute. For tokio, convert a command with `tokio::process::Command::from`.
 //!
 //! | function | the program inherits |

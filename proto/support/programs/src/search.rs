@@ -1,13 +1,43 @@
-//! Finds a program in the absolute directories of `PATH`. A relative or empty entry would find it in the project that is being scanned.
+//! Finds a program in those directories of `PATH` that are not the scanned project's.
 
 use std::ffi::{OsStr, OsString};
 use std::io;
 use std::path::{Path, PathBuf};
+use std::sync::LazyLock;
 
 /// The extensions of the files that Windows can start, in the order in which its shell prefers them.
 const WINDOWS_EXTENSIONS: [&str; 3] = ["exe", "bat", "cmd"];
 /// The directories that the C library searches if `PATH` is not set.
 const DEFAULT: &str = "/bin:/usr/bin";
+
+static PROJECT: LazyLock<Project> = LazyLock::new(|| {
+    let real = |path: PathBuf| path.canonicalize().ok();
+    let environment = std::env::var_os("VIRTUAL_ENV").map(PathBuf::from).and_then(real);
+    Project::around(real(".".into()).as_deref(), std::env::home_dir().and_then(real).as_deref(), environment)
+});
+
+/// The project that this process runs in. All paths are canonical.
+struct Project {
+    /// The top of the git checkout, if there is one.
+    checkout: Option<PathBuf>,
+    /// The Python environment that the user has activated. Its interpreter decides which wheels are checked, wherever it is.
+    environment: Option<PathBuf>,
+}
+
+impl Project {
+    /// A checkout that contains the `home` directory holds the user's own settings and programs, so it is no project.
+    fn around(current: Option<&Path>, home: Option<&Path>, environment: Option<PathBuf>) -> Self {
+        let top = current.into_iter().flat_map(Path::ancestors).find(|directory| directory.join(".git").exists());
+        Self { checkout: top.filter(|top| home.is_none_or(|home| !home.starts_with(top))).map(Path::to_owned), environment }
+    }
+
+    /// Returns whether the project or its dependencies choose the programs in an entry of `PATH`.
+    fn controls(&self, directory: &Path) -> bool {
+        let is_within = |outer: &PathBuf| directory.ancestors().any(|above| above.canonicalize().is_ok_and(|real| real.starts_with(outer)));
+        let is_in_checkout = self.checkout.as_ref().is_some_and(is_within) && !self.environment.as_ref().is_some_and(is_within);
+        !directory.is_absolute() || directory.ends_with("node_modules/.bin") || is_in_checkout
+    }
+}
 
 /// Returns the absolute path of a program. A relative path with a directory in it starts in the current directory, as the user expects.
 pub fn find(program: impl AsRef<Path>) -> io::Result<PathBuf> {
@@ -16,11 +46,12 @@ pub fn find(program: impl AsRef<Path>) -> io::Result<PathBuf> {
         return std::path::absolute(program);
     }
     let file_names = if cfg!(windows) { windows_names(program) } else { vec![program.to_owned()] };
-    first_of(&file_names, &std::env::var_os("PATH").unwrap_or_else(|| DEFAULT.into()))
-        .ok_or_else(|| io::Error::new(io::ErrorKind::NotFound, format!("`{}` is in no absolute directory of PATH", program.display())))
+    first_of(&file_names, &std::env::var_os("PATH").unwrap_or_else(|| DEFAULT.into())).ok_or_else(|| {
+        io::Error::new(io::ErrorKind::NotFound, format!("`{}` is in no absolute directory of PATH outside the project", program.display()))
+    })
 }
 
-/// Returns `PATH` without its relative entries, because a program may start further programs.
+/// Returns `PATH` without the project's entries, because a program may start further programs.
 pub(crate) fn for_child() -> Option<OsString> {
     std::env::join_paths(directories(&std::env::var_os("PATH")?)).ok()
 }
@@ -36,7 +67,7 @@ fn first_of(file_names: &[PathBuf], search_path: &OsStr) -> Option<PathBuf> {
 }
 
 fn directories(search_path: &OsStr) -> impl Iterator<Item = PathBuf> {
-    std::env::split_paths(search_path).filter(|directory| directory.is_absolute())
+    std::env::split_paths(search_path).filter(|directory| !PROJECT.controls(directory))
 }
 
 #[cfg(unix)]
@@ -74,6 +105,21 @@ mod tests {
         assert_eq!(on_windows("npm"), Some(first.path().join("npm.cmd")));
         assert_eq!(on_windows("npm.exe"), Some(second.path().join("npm.exe")));
         assert_eq!(on_windows("mvn"), None);
+    }
+
+    #[test]
+    fn a_project_controls_its_checkout_and_its_packages_but_not_the_activated_environment() {
+        let folder = tempfile::tempdir().unwrap();
+        let outside = folder.path().canonicalize().unwrap();
+        let top = outside.join("app");
+        for directory in [".git", "web", "bin", ".venv/bin"] {
+            std::fs::create_dir_all(top.join(directory)).unwrap();
+        }
+        let project = Project::around(Some(&top.join("web")), Some(&outside), Some(top.join(".venv")));
+        let controlled = ["app", "app/bin", "app/missing/bin", "node_modules/.bin"];
+        assert!(controlled.iter().all(|directory| project.controls(&outside.join(directory))));
+        assert!(!project.controls(&top.join(".venv/bin")) && !project.controls(&outside.join("bin")));
+        assert!(!Project::around(Some(&top), Some(&top), None).controls(&top.join("bin")), "the checkout is the home directory");
     }
 
     #[test]
