@@ -13,8 +13,8 @@ use crate::digest::Digest;
 use crate::installation::Installation;
 use crate::maven;
 
-/// The endings of archives that package clients install from a path, but that no registry publishes.
-const OTHER_ARCHIVE_ENDINGS: [&str; 6] = [".tar", ".tar.xz", ".txz", ".tbz", ".tlz", ".tar.lz"];
+/// The beginnings of the extensions of tar archives. Package clients accept many endings after them, such as `.tar.lzma` and `.tar-gz`.
+const TAR_EXTENSIONS: [&str; 4] = [".tar", ".txz", ".tbz", ".tlz"];
 
 /// A package that a dependency file names.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
@@ -192,8 +192,8 @@ impl Entry {
     /// Whether it is installed from an archive on this machine, which may be a copy of a published one, and not from a directory.
     pub fn is_local_archive(&self) -> bool {
         // A suffix may end any part, because `#` and `?` either begin a fragment or belong to the file's name.
-        let is_archive =
-            |part: &str| PackageType::of_file(part).is_some() || OTHER_ARCHIVE_ENDINGS.iter().any(|ending| part.ends_with(ending));
+        let is_tar = |name: &str| TAR_EXTENSIONS.iter().any(|extension| name.contains(extension));
+        let is_archive = |part: &str| PackageType::of_file(part).is_some() || part.rsplit(['/', '\\']).next().is_some_and(is_tar);
         let has_name = self.location.as_deref().is_some_and(|location| location.to_ascii_lowercase().split(['#', '?']).any(is_archive));
         self.source == Some(Source::Path) && (has_name || !self.digests.is_empty() || !self.installation.files.is_empty())
     }

@@ -75,10 +75,10 @@ mod tests {
 
     #[test]
     fn an_archive_is_told_from_a_directory_whatever_its_name_contains() {
-        for path in ["vendor/a.tgz", "vendor/a (1).tgz", "vendor/a#1.tgz", "vendor/A.TGZ", "vendor/a.tar", "vendor/a.whl#sha1=00"] {
+        for path in ["v/a.tgz", "v/a (1).tgz", "v/a#1.tgz", "v/A.TGZ", "v/a.tar", "v/a.tar.lzma", "v/a.tar-gz", "v/a.whl#sha1=00"] {
             assert!(matches!(entry(Source::Path, path).origin(), Origin::LocalArchive { .. }), "{path}");
         }
-        for path in ["packages/a", "packages/a (1)", "a.tgz/b"] {
+        for path in ["packages/a", "packages/a (1)", "a.tgz/b", "a.tar/b"] {
             assert_eq!(entry(Source::Path, path).origin(), Origin::Directory { path: Some(path) });
         }
     }
