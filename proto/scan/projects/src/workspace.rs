@@ -3,7 +3,7 @@
 use std::io;
 use std::path::{Component, Path, PathBuf};
 
-use quorate_lockfile::project::{self, Open};
+use quorate_lockfile::project::{self, Open, Refusal};
 
 pub(crate) const NAME: &str = "go.work";
 pub(crate) const SUMS: &str = "go.work.sum";
@@ -16,7 +16,10 @@ pub(crate) fn files(path: &Path, open: Open<'_>) -> Vec<PathBuf> {
 
 /// The files of the members that a search below the folder of `go.work` does not reach.
 pub(crate) fn files_outside(path: &Path, open: Open<'_>) -> Vec<PathBuf> {
-    let is_outside = |member: &&PathBuf| member.has_root() || member.components().any(|part| part == Component::ParentDir);
+    // A search follows no link, so it would never report a member whose link leads out of the project.
+    let is_refused = |member: &Path| open(&path.with_file_name("").join(member)).is_err_and(|error| Refusal::of(&error).is_some());
+    let is_outside =
+        |member: &&PathBuf| member.has_root() || member.components().any(|part| part == Component::ParentDir) || is_refused(member);
     members(path, open).iter().filter(is_outside).flat_map(|member| of_member(path, member, open)).collect()
 }
 

@@ -87,6 +87,16 @@ fn a_dangling_link_that_leads_out_is_not_a_missing_file() {
 }
 
 #[test]
+fn a_member_of_a_go_workspace_that_is_a_link_out_of_the_repository_is_reported() {
+    let outside = tempfile::tempdir().unwrap();
+    fs::write(outside.path().join("go.mod"), "module demo\n").unwrap();
+    let repository = Repository::with(&[("go.work", "go 1.21\nuse ./member\n")]);
+    symlink(outside.path(), repository.path("member")).unwrap();
+    let found = found(&repository.path(""));
+    assert!(found.contains(&"refused go.mod".to_owned()), "{found:?}");
+}
+
+#[test]
 fn a_gitignore_that_is_a_link_ignores_nothing() {
     let repository = Repository::with(&[("patterns", "build/\n")]);
     repository.write(&[("build/requirements.txt", "demo==1\n")]);
