@@ -1,0 +1,71 @@
+#!/usr/bin/env python3
+"""Tests three properties of `quorate scan` from the outside, so that any release of the programs can be tested.
+
+  faults    No fault of git, a host or the cache lets a hijacked release pass.
+  oracle    If a mutated package passes as checked, the real installer installs the code of its commit.
+  evidence  A cache, another directory, a coordinator or a pack never turns a failure into a pass.
+
+The exit code is 1 if a property is violated, and 2 if a control has failed or an installer is missing. The tests need Linux.
+"""
+
+import argparse
+import sys
+import tempfile
+from pathlib import Path
+
+# The benchmarks already have code that writes repositories and speaks git's protocol.
+sys.path.append(str(Path(__file__).resolve().parents[1] / "projects"))
+
+import evidence
+import faults
+import oracle
+from bench import Run, SetupError
+
+PROPERTIES = {"faults": faults.check, "oracle": oracle.check, "evidence": evidence.check}
+# The default is fixed, because a change should not fail for a hole that it did not open.
+# With this seed, each property fails at commit 8d6e99f4. Check that again after a change of the operators, which changes the mutants.
+DEFAULT_SEED = 2
+
+
+def parse_options() -> argparse.Namespace:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    add = parser.add_argument
+    add("programs", type=Path, metavar="BIN_DIR", help="the directory with quorate, quorate-node and quorate-coordinator")
+    add("properties", nargs="*", metavar="PROPERTY", help="the properties to test (default: all)")
+    add("--seed", type=int, default=DEFAULT_SEED, metavar="N", help="chooses the faults and the mutants (default: %(default)s)")
+    add("--long", action="store_true", help=f"try every fault, {oracle.LONG_MUTANTS} mutants, and all evidence for every release")
+    add("--only", action="append", default=[], metavar="CASE", help="try only this case, as a violation names it; can be repeated")
+    options = parser.parse_intermixed_args()
+    if unknown := set(options.properties) - set(PROPERTIES):
+        parser.error(f"{min(unknown)} is not a property; choose from {', '.join(PROPERTIES)}")
+    if options.only and len(options.properties) != 1:
+        parser.error("--only needs exactly one property")
+    if not (options.programs / "quorate").is_file():
+        parser.error(f"{options.programs} has no program named quorate")
+    return options
+
+
+def check_property(name: str, options: argparse.Namespace) -> int:
+    print(f"{name}: seed {options.seed}", flush=True)
+    with tempfile.TemporaryDirectory(prefix="quorate-properties-") as temporary:
+        work = Path(temporary).resolve()
+        (work / "home").mkdir()
+        try:
+            outcomes = PROPERTIES[name](Run(options.programs.resolve(), name, options.seed, options.long, options.only, work))
+        except SetupError as error:
+            print(f"ERROR {name}: {error}", flush=True)
+            return 2
+    counts = ", ".join(f"{count} {outcome}" for outcome, count in sorted(outcomes.items()))
+    print(
+        f"{name}: {'FAILED' if outcomes['violated'] else 'passed'} with seed {options.seed}; {outcomes.total()} cases: {counts}", flush=True
+    )
+    return 1 if outcomes["violated"] else 0
+
+
+def main() -> int:
+    options = parse_options()
+    return max(check_property(name, options) for name in options.properties or PROPERTIES)
+
+
+if __name__ == "__main__":
+    sys.exit(main())
