@@ -38,7 +38,9 @@ class Mutant:
 
 
 def is_checked(packages: list[Json]) -> bool:
-    return all(package["status"] == "pass" for package in packages) and {one.get("evidence") for one in packages} - {None} == {"checked"}
+    """Skipped entries do not count, because a report lists the project's own crate as skipped."""
+    results = {(package["status"], package.get("evidence")) for package in packages if package["status"] != "skipped"}
+    return results == {("pass", "checked")}
 
 
 class Batch:
