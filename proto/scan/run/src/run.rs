@@ -109,6 +109,9 @@ fn workspace<'a>(invocation: Invocation<'a>, extension: &'a dyn Extension) -> La
 }
 
 async fn select(invocation: Invocation<'_>, extension: &dyn Extension, workspace: &LazyWorkspace<'_>) -> anyhow::Result<Start> {
+    for path in &invocation.options.audit.files {
+        quorate_programs::distrust_checkout_of(path);
+    }
     invocation.sources.make_interactive()?;
     match extension.verdicts() {
         Some(source) => Box::pin(select::for_verdicts(invocation, source.audit()?, workspace)).await,

@@ -26,7 +26,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 pub use git::{MissingObjects, git, git_in};
-pub use search::find;
+pub use search::{distrust_checkout_of, find};
 
 /// A command that inherits no secrets.
 ///

@@ -1,42 +1,53 @@
 //! Finds a program in those directories of `PATH` that are not the scanned project's.
 
+use std::collections::BTreeSet;
 use std::ffi::{OsStr, OsString};
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::LazyLock;
+use std::sync::{LazyLock, PoisonError, RwLock};
 
 /// The extensions of the files that Windows can start, in the order in which its shell prefers them.
 const WINDOWS_EXTENSIONS: [&str; 3] = ["exe", "bat", "cmd"];
 /// The directories that the C library searches if `PATH` is not set.
 const DEFAULT: &str = "/bin:/usr/bin";
 
-static PROJECT: LazyLock<Project> = LazyLock::new(|| {
+static PROJECT: LazyLock<RwLock<Project>> = LazyLock::new(|| {
     let real = |path: PathBuf| path.canonicalize().ok();
     let environment = std::env::var_os("VIRTUAL_ENV").map(PathBuf::from).and_then(real);
-    Project::around(real(".".into()).as_deref(), std::env::home_dir().and_then(real).as_deref(), environment)
+    let mut project = Project { checkouts: BTreeSet::new(), home: std::env::home_dir().and_then(real), environment };
+    project.add(Path::new("."));
+    RwLock::new(project)
 });
 
-/// The project that this process runs in. All paths are canonical.
+/// The project that this process runs in or scans. All paths are canonical.
 struct Project {
-    /// The top of the git checkout, if there is one.
-    checkout: Option<PathBuf>,
+    /// The top of each of its git checkouts.
+    checkouts: BTreeSet<PathBuf>,
+    home: Option<PathBuf>,
     /// The Python environment that the user has activated. Its interpreter decides which wheels are checked, wherever it is.
     environment: Option<PathBuf>,
 }
 
 impl Project {
-    /// A checkout that contains the `home` directory holds the user's own settings and programs, so it is no project.
-    fn around(current: Option<&Path>, home: Option<&Path>, environment: Option<PathBuf>) -> Self {
-        let top = current.into_iter().flat_map(Path::ancestors).find(|directory| directory.join(".git").exists());
-        Self { checkout: top.filter(|top| home.is_none_or(|home| !home.starts_with(top))).map(Path::to_owned), environment }
+    /// Adds all checkouts around `path`, because a submodule or a worktree may lie in another one. A checkout that contains the home
+    /// directory holds the user's own settings and programs, so it is no project.
+    fn add(&mut self, path: &Path) {
+        let Ok(path) = path.canonicalize() else { return };
+        let is_project = |top: &&Path| top.join(".git").exists() && self.home.as_ref().is_none_or(|home| !home.starts_with(top));
+        self.checkouts.extend(path.ancestors().filter(is_project).map(Path::to_owned));
     }
 
     /// Returns whether the project or its dependencies choose the programs in an entry of `PATH`.
     fn controls(&self, directory: &Path) -> bool {
         let is_within = |outer: &PathBuf| directory.ancestors().any(|above| above.canonicalize().is_ok_and(|real| real.starts_with(outer)));
-        let is_in_checkout = self.checkout.as_ref().is_some_and(is_within) && !self.environment.as_ref().is_some_and(is_within);
+        let is_in_checkout = self.checkouts.iter().any(is_within) && !self.environment.as_ref().is_some_and(is_within);
         !directory.is_absolute() || directory.ends_with("node_modules/.bin") || is_in_checkout
     }
+}
+
+/// Stops taking programs from the git checkouts around `path`, a file or directory that is scanned.
+pub fn distrust_checkout_of(path: &Path) {
+    PROJECT.write().unwrap_or_else(PoisonError::into_inner).add(path);
 }
 
 /// Returns the absolute path of a program. A relative path with a directory in it starts in the current directory, as the user expects.
@@ -67,7 +78,7 @@ fn first_of(file_names: &[PathBuf], search_path: &OsStr) -> Option<PathBuf> {
 }
 
 fn directories(search_path: &OsStr) -> impl Iterator<Item = PathBuf> {
-    std::env::split_paths(search_path).filter(|directory| !PROJECT.controls(directory))
+    std::env::split_paths(search_path).filter(|directory| !PROJECT.read().unwrap_or_else(PoisonError::into_inner).controls(directory))
 }
 
 #[cfg(unix)]
@@ -112,14 +123,19 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let outside = folder.path().canonicalize().unwrap();
         let top = outside.join("app");
-        for directory in [".git", "web", "bin", ".venv/bin"] {
+        for directory in [".git", "submodule/.git", "bin", ".venv/bin"] {
             std::fs::create_dir_all(top.join(directory)).unwrap();
         }
-        let project = Project::around(Some(&top.join("web")), Some(&outside), Some(top.join(".venv")));
+        let with_home = |home: &Path| {
+            let mut project = Project { checkouts: BTreeSet::new(), home: Some(home.to_owned()), environment: Some(top.join(".venv")) };
+            project.add(&top.join("submodule"));
+            project
+        };
+        let project = with_home(&outside);
         let controlled = ["app", "app/bin", "app/missing/bin", "node_modules/.bin"];
         assert!(controlled.iter().all(|directory| project.controls(&outside.join(directory))));
         assert!(!project.controls(&top.join(".venv/bin")) && !project.controls(&outside.join("bin")));
-        assert!(!Project::around(Some(&top), Some(&top), None).controls(&top.join("bin")), "the checkout is the home directory");
+        assert!(!with_home(&top).controls(&top.join("bin")), "the checkout is the home directory");
     }
 
     #[test]
