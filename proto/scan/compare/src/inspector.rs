@@ -160,6 +160,11 @@ impl Inspector {
         OriginMemory::in_folder(&self.memory_folder, package)
     }
 
+    /// Returns how to pass a token for GitHub, if the inspector clones from there without one.
+    pub async fn token_advice(&self) -> Option<String> {
+        self.forges.advice_for_github(&self.services.git).await
+    }
+
     /// Lists the files of a Python release, with the digests that its index states.
     pub async fn python_files(&self, package: &Purl) -> Result<Vec<(FileName, Digest)>, InspectError> {
         let package = &without_secret(package);

@@ -130,13 +130,15 @@ impl Located {
         self.is_unread() && self.misses.iter().any(|miss| *miss != Miss::NoAddress)
     }
 
-    /// Describes the local setting, such as a missing or outdated mirror, that kept the search from reading a repository.
+    /// Describes what kept the search from reading a repository, such as a missing mirror or a time limit. Finding no commit then says
+    /// nothing about the release.
     pub fn obstacle(&self) -> Option<String> {
         let hides = |miss: &&Miss| match miss {
             Miss::NoMirror(_) | Miss::MirrorEnds { .. } => true,
-            // A missing mirror directory matters only if no repository could be read. Otherwise an uploader could suppress the verdict by
-            // naming an additional URL that has no mirror.
-            Miss::NoMirrorFolder(_) => self.is_unread(),
+            // These matter only if no repository could be read. Otherwise an uploader could suppress the verdict by naming an additional
+            // URL that cannot be opened.
+            Miss::NoMirrorFolder(_) | Miss::Unreadable { .. } | Miss::Moved { .. } => self.is_unread(),
+            Miss::TooLong { .. } => self.candidates.is_empty(),
             _ => false,
         };
         self.misses.iter().find(hides).map(ToString::to_string)

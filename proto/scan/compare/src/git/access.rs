@@ -3,7 +3,7 @@
 //! This module makes two decisions:
 //! - Whether to believe a denial, i.e. a response that says the repository is private or does not exist. Git hosts use the same HTTP
 //!   statuses for throttling, so a denial is believed only if the host still serves a *witness*: another repository that is known to be
-//!   public.
+//!   public. A host that has denied a witness is not believed for a while, and a scan that has a token confirms the denial with it.
 //! - Whether to send the operator's token. The token may be able to read private repositories, so it is sent only for repositories that
 //!   the host also serves anonymously.
 
@@ -43,6 +43,13 @@ const NO_PUBLIC_REPOSITORY: Advice = Advice {
 };
 const TOKEN_REFUSED: &str = "; check whether the token has expired";
 
+/// A git host's answer to the request for a repository's branches and tags.
+pub(super) enum Listed {
+    Refs(Advertised),
+    /// The host forbids this repository with the given words, and serves others.
+    Blocked(String),
+}
+
 /// A client for one repository on a git host, or on a mirror that is reached by URL.
 #[derive(Clone, Copy)]
 pub(super) struct Access<'a> {
@@ -54,15 +61,21 @@ impl<'a> Access<'a> {
     /// Lists the repository's branches and tags.
     ///
     /// Reports the repository as private or missing only after [`Self::weigh`] has ruled out throttling.
-    pub(super) async fn list(self) -> Result<Advertised, GitError> {
-        let Some(host) = Host::of(self.url, self.cache) else { return remote::advertised(self.url).await };
+    pub(super) async fn list(self) -> Result<Listed, GitError> {
+        let Some(host) = Host::of(self.url, self.cache) else { return remote::advertised(self.url).await.map(Listed::Refs) };
         if let Some(message) = scope::denial(self.url) {
             return Err(GitError::Forge { command: "ls-remote".to_owned(), message });
         }
         match Box::pin(self.request(&host, || remote::advertised(self.url))).await {
-            Ok((advertised, _)) => Ok(advertised),
+            Ok((advertised, _)) => Ok(Listed::Refs(advertised)),
             Err(failure) if failure.kind == FailureKind::Denied => Err(Box::pin(self.weigh(&host, failure)).await),
-            Err(failure) => Err(failure.error),
+            // A node keeps trying, but a scan has a reviewer who can accept the package.
+            Err(failure) => match failure.prohibition().filter(|_| host.is_interactive) {
+                Some(notice) if Box::pin(self.answering_witness(&host, failure.login.as_ref())).await.is_some() => {
+                    Ok(Listed::Blocked(notice))
+                }
+                _ => Err(failure.error),
+            },
         }
     }
 
@@ -177,13 +190,11 @@ impl<'a> Access<'a> {
     async fn weigh(self, host: &Host, failure: Failure) -> GitError {
         let (forges, login) = (scope::forges(), failure.login.as_ref());
         let is_token_refused = login.is_some() && failure.status == Some(401);
-        let (is_believed, advice) = match self.answering_witness(host, login).await {
-            // Another public repository (`witness`) responds. Throttling may have started or stopped between the two requests, so repeat
-            // both.
-            Some(witness) => {
-                let is_denied = self.greet(host, login).await.is_err_and(|again| again.kind == FailureKind::Denied);
-                (is_denied && Access { url: &witness, cache: self.cache }.greet(host, login).await.is_ok(), Advice::NONE)
-            }
+        let by_token = Box::pin(self.confirm_with_token(host, &failure)).await;
+        let witness = if by_token.is_none() { self.answering_witness(host, login).await } else { None };
+        let (is_believed, advice) = match witness {
+            _ if by_token.is_some() => (by_token == Some(true), Advice::TOKEN_WITHHELD),
+            Some(witness) => (self.is_denied_beside(&witness, host, login).await, Advice::NONE),
             None if is_token_refused => (false, Advice { in_error: TOKEN_REFUSED, in_report: None }),
             None => {
                 // A small git host may have no known public repository to probe. In that case, believe the response once the host has kept
@@ -203,6 +214,25 @@ impl<'a> Access<'a> {
             scope::note_denial(self.url, message);
         }
         failure.error
+    }
+
+    /// Asks again with the token of a scan, because hosts do not answer throttled tokens with a denial. Nothing is read with it.
+    ///
+    /// Returns whether the host denies the repository then too, or `None` if there is no token that the host accepts.
+    async fn confirm_with_token(self, host: &Host, denial: &Failure) -> Option<bool> {
+        if !host.is_interactive || denial.status != Some(401) || denial.login.is_some() || redacted(self.url) != self.url {
+            return None;
+        }
+        let login = scope::forges().login(&host.origin).await.filter(|login| !host.rejects(login))?;
+        let witness = self.answering_witness(host, Some(&login)).await?;
+        Some(self.is_denied_beside(&witness, host, Some(&login)).await)
+    }
+
+    /// Returns whether the host denies the repository again, while it still serves `witness`. Both requests are repeated, because
+    /// throttling may have started or stopped between the first two.
+    async fn is_denied_beside(self, witness: &str, host: &Host, login: Option<&Login>) -> bool {
+        let Some(denial) = self.greet(host, login).await.err().filter(|again| again.kind == FailureKind::Denied) else { return false };
+        Access { url: witness, cache: self.cache }.greet(host, login).await.is_ok() && !host.may_throttle(&denial)
     }
 
     /// Returns the URLs of other repositories on the same host that are known to be public.
@@ -229,7 +259,13 @@ impl<'a> Access<'a> {
 
     /// Checks with a single request whether the git host serves the repository.
     async fn greet(self, host: &Host, login: Option<&Login>) -> Result<(), Failure> {
-        host.send(login, || remote::greet(self.url)).await?;
+        let greeted = host.send(login, || remote::greet(self.url)).await;
+        let is_denied = greeted.as_ref().is_err_and(|failure| failure.status == Some(401) && login.is_none());
+        // A repository that the host has merely served before does not count, because it may have been deleted since.
+        if is_denied && scope::forges().public_at(&host.origin).contains(&redacted(self.url)) {
+            host.note_throttling();
+        }
+        greeted?;
         self.note_answer(host, login);
         Ok(())
     }

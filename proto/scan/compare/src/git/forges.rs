@@ -9,7 +9,7 @@ use quorate_registries::interactive;
 use quorate_registries::secret::redacted;
 use url::Url;
 
-use super::gh;
+use super::{Direct, GitAccess, gh};
 use crate::repository::exchange::Login;
 
 const GITHUB: &str = "https://github.com";
@@ -145,6 +145,12 @@ impl Forges {
         }
         let host = self.github_hosts.iter().find(|host| host.0 == origin && interactive::is_enabled())?;
         host.login(&gh::token(origin.trim_start_matches("https://")).await?)
+    }
+
+    /// Returns how to pass a token for GitHub, if `git` clones from there without one.
+    pub(crate) async fn advice_for_github(&self, git: &GitAccess) -> Option<String> {
+        let clones = git.direct == Direct::Clone && git.mirror(&format!("{GITHUB}/")).is_none();
+        if clones && self.login(GITHUB).await.is_none() { token_advice(GITHUB) } else { None }
     }
 
     pub(super) fn is_all_public(&self, origin: &str) -> bool {

@@ -28,6 +28,9 @@ use problem::Symptoms;
 
 /// How long to stop sending a token after the git host has rejected it.
 const REJECTED_FOR: Duration = Duration::from_mins(5);
+/// How long a host counts as throttling after it has denied a public repository.
+const THROTTLED_FOR: Duration = Duration::from_hours(1);
+
 /// If a host has never answered, it is probed once a command has run for this long, and the probe gets the same time.
 ///
 /// Git has no setting for a connection timeout, and waits for minutes if a firewall drops its packets.
@@ -35,7 +38,7 @@ const FIRST_ANSWER_MAX: Duration = Duration::from_secs(15);
 /// The HTTP statuses with which a git host says that a repository is private or does not exist.
 pub(super) const DENIALS: [u16; 3] = [401, 404, 410];
 
-/// What each host has said about its token, keyed by cache directory and host origin.
+/// What each host has said about its token and its public repositories, keyed by cache directory and host origin.
 static STATES: Mutex<BTreeMap<(PathBuf, String), State>> = Mutex::new(BTreeMap::new());
 
 #[derive(Default)]
@@ -44,6 +47,8 @@ struct State {
     rejected: Option<(Digest, Timestamp)>,
     /// Whether the user of an interactive command has been told that the host answers the token with 401.
     has_reported_token: bool,
+    /// When the host last denied an anonymous request for a repository that is known to be public.
+    throttled_at: Option<Timestamp>,
 }
 
 /// A git host or mirror that is reached over HTTP or HTTPS, together with the repository being requested from it.
@@ -52,7 +57,7 @@ pub(super) struct Host {
     pub(super) origin: String,
     repository: String,
     cache_dir: PathBuf,
-    is_interactive: bool,
+    pub(super) is_interactive: bool,
 }
 
 /// What the user can do about a refusal.
@@ -91,6 +96,8 @@ pub(super) struct Failure {
     retry_after: Option<Duration>,
     /// Whether this process has stopped waiting for the host.
     is_silent: bool,
+    /// The first line of the host's response, as git has printed it.
+    notice: Option<String>,
     /// The token that was sent with the request, if any.
     pub(super) login: Option<Login>,
 }
@@ -107,11 +114,17 @@ pub(super) enum FailureKind {
 
 impl From<GitError> for Failure {
     fn from(error: GitError) -> Self {
-        Self { error, kind: FailureKind::Settled, status: None, retry_after: None, is_silent: false, login: None }
+        Self { error, kind: FailureKind::Settled, status: None, retry_after: None, is_silent: false, notice: None, login: None }
     }
 }
 
 impl Failure {
+    /// Returns the status and the host's own words, if it has forbidden the request and has not asked the client to wait.
+    pub(super) fn prohibition(&self) -> Option<String> {
+        let status = self.status.filter(|status| matches!(status, 403 | 451) && self.retry_after.is_none())?;
+        Some(self.notice.as_ref().map_or_else(|| format!("HTTP {status}"), |notice| format!("HTTP {status}: {notice}")))
+    }
+
     /// Returns the name of the git command, and its message without passwords.
     fn command_and_message(&self) -> (String, String) {
         match &self.error {
@@ -266,6 +279,17 @@ impl Host {
         rejected.is_some_and(|(digest, at)| digest == login.digest() && is_running(at, at.plus(REJECTED_FOR), now()))
     }
 
+    /// Records that the host has denied an anonymous request for a repository that is known to be public.
+    pub(super) fn note_throttling(&self) {
+        self.with_state(|state| state.throttled_at = Some(now()));
+    }
+
+    /// Returns whether `denial` could be throttling, because the host has recently denied a public repository in the same way.
+    pub(super) fn may_throttle(&self, denial: &Failure) -> bool {
+        let is_recent = |at: Timestamp| is_running(at, at.plus(THROTTLED_FOR), now());
+        denial.status == Some(401) && denial.login.is_none() && self.with_state(|state| state.throttled_at).is_some_and(is_recent)
+    }
+
     /// Returns whether the current backoff lasts longer than a job is willing to wait.
     pub(super) fn has_long_pause(&self, login: Option<&Login>) -> bool {
         self.limiter(login).has_long_pause(&self.url())
@@ -291,5 +315,6 @@ async fn attempt<T>(login: Option<&Login>, command: impl Future<Output = Result<
         Some(300..400) => FailureKind::Redirected,
         _ => FailureKind::Settled,
     };
-    Err(Failure { error, kind, status: exchange.status, retry_after: asked, is_silent: exchange.is_stalled, login: login.cloned() })
+    let notice = error.to_string().split_once("remote: ").and_then(|(_, said)| said.lines().next()).map(redacted);
+    Err(Failure { error, kind, status: exchange.status, retry_after: asked, is_silent: exchange.is_stalled, notice, login: login.cloned() })
 }

@@ -10,10 +10,11 @@ use quorate_registries::cache::{Cache, Currency};
 use quorate_registries::secret::redacted;
 use serde::{Deserialize, Serialize};
 
-use super::access::{Access, on_same_host};
+use super::access::{Access, Listed, on_same_host};
 use super::target;
 use crate::repository::GitError;
-use crate::source::{ResolveError, miss};
+use crate::source::ResolveError;
+use crate::source::miss::{self, Miss};
 
 /// A git host's listing of a repository's branches and tags, or the redirect that the host sent instead.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -49,7 +50,11 @@ impl ForgeListing {
             return Ok(listing(None, state));
         }
         let error = match access.list().await {
-            Ok(advertised) => return Ok(listing(None, advertised.state)),
+            Ok(Listed::Refs(advertised)) => return Ok(listing(None, advertised.state)),
+            Ok(Listed::Blocked(notice)) => {
+                let why = format!("its host serves other repositories, but refuses this one ({notice})");
+                return Err(Miss::Unreadable { address: address.to_owned(), why }.into());
+            }
             Err(error) => error,
         };
         let is_sent_away = matches!(&error, GitError::Forge { message, .. } if message.contains("returned error: 30"));

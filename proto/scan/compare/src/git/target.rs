@@ -68,7 +68,7 @@ impl Target {
         } else {
             let folder = access.cache.derived(&copy_name(access.url));
             make_private(&folder)?;
-            remote::begin(&folder).await?
+            remote::begin_for(&folder, &state).await?
         };
         if !repository.is_sealed() {
             repository.seal()?;

@@ -64,9 +64,9 @@ const FIXED: &[(&str, &str)] = &[
     ("HOME", if cfg!(windows) { "NUL" } else { "/nonexistent" }),
     ("LC_ALL", "C"),
     ("TZ", "UTC"),
-    // By default git stores each tag as a file of that name, which fails where file names ignore case or some are forbidden. Git 2.45
-    // and later can store them in a table instead. Earlier versions ignore this variable.
-    ("GIT_DEFAULT_REF_FORMAT", if cfg!(target_os = "linux") { "files" } else { "reftable" }),
+    // Later releases of git have other defaults. `remote::begin` chooses the formats of a cached clone.
+    ("GIT_DEFAULT_HASH", "sha1"),
+    ("GIT_DEFAULT_REF_FORMAT", "files"),
 ];
 
 /// The configuration of every git command. It overrides the settings in a mirror's own `config` file.
@@ -147,28 +147,46 @@ pub enum GitError {
     },
 }
 
-/// Phrases in git's error messages that show a problem with this machine, such as a full disk, and not with the repository.
-const MACHINE_WORDS: &[&str] = &[
-    "No space left",
-    "Disk quota",
-    "Input/output error",
-    "out of memory",
-    "Cannot allocate memory",
-    "Too many open files",
-    "Read-only file system",
-    "Resource temporarily unavailable",
+/// The beginnings of the messages with which git says that a repository lacks an object, or cannot check out one of its commits.
+///
+/// Only these are facts about a repository. Any other message, such as one about a full disk, counts as a failure of this machine.
+const FACTS: &[&str] = &[
+    "fatal: ambiguous argument '",
+    "fatal: bad object ",
+    "fatal: bad revision '",
+    "fatal: not a tree object",
+    "fatal: Not a valid commit name ",
+    "fatal: Not a valid object name ",
+    "error: bad config line ",
+    "error: invalid path '",
+    "error: unable to resolve config blob '",
 ];
+
+/// Phrases in the messages with which git says that an object is no commit.
+const OTHER_TYPE: [&str; 2] = [": expected commit type, but the object dereferences to ", ", not a commit"];
+
+/// The commands that answer "there is none" with exit code 1 and no message.
+const SILENT: [&str; 3] = ["config", "merge-base", "show-ref"];
 
 impl GitError {
     /// Returns whether a retry may succeed even if the repository stays the same.
     pub fn is_temporary(&self) -> bool {
         match self {
             Self::Run { .. } | Self::TooLong { .. } => true,
-            Self::Failed { message, .. } => MACHINE_WORDS.iter().any(|words| message.contains(words)),
+            Self::Failed { command, message } => !is_fact(command, message),
             Self::Forge { message, .. } => Answer::in_message(message).is_none(),
             Self::TooLarge { .. } => false,
         }
     }
+}
+
+/// Returns whether a failure of a local `command` says something about the repository. Git names the cause in its first error.
+fn is_fact(command: &str, message: &str) -> bool {
+    if message.is_empty() {
+        return SILENT.contains(&command);
+    }
+    let first = message.lines().find(|line| !line.starts_with("warning: ")).unwrap_or_default();
+    FACTS.iter().any(|start| first.starts_with(start)) || OTHER_TYPE.iter().any(|phrase| first.contains(phrase))
 }
 
 /// One git command.
@@ -292,6 +310,10 @@ impl<'a> Call<'a> {
             return Err(GitError::TooLarge { command: name, what: "bytes of output", limit: ANSWER_BYTES_MAX });
         }
         let complaint = if self.reach == Reach::Forge { exchange::note(&complaint) } else { complaint };
+        // A script around git reports a signal as an exit code above 128. Git itself never fails silently, except with exit code 1.
+        if status.code().is_none_or(|code| code > 128 || (code > 1 && complaint.is_empty())) {
+            return Err(failed(std::io::Error::other(format!("it ended with {status}"))));
+        }
         Ok((status.success(), answer, complaint))
     }
 }
@@ -359,9 +381,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_full_disk_says_nothing_about_a_repository_on_it() {
+    fn only_a_known_message_is_a_fact_about_a_repository() {
         let said = |message: &str| GitError::Failed { command: "show".to_owned(), message: message.to_owned() }.is_temporary();
         assert!(said("error: unable to write file: No space left on device"));
+        assert!(said("fatal: unknown ref storage format 'reftable'"));
+        assert!(said("error: mmap failed\nfatal: bad object 1111111111111111111111111111111111111111"));
+        assert!(said("") && is_fact("merge-base", ""));
         assert!(!said("fatal: bad object 1111111111111111111111111111111111111111"));
     }
 }

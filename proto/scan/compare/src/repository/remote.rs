@@ -39,6 +39,9 @@ const STALLED_BYTES_MAX: u64 = 1 << 20;
 const GREETING_MAX: Duration = Duration::from_mins(1);
 /// How often the size of a clone is checked during a fetch.
 const GROWTH_LOOK: Duration = Duration::from_millis(500);
+/// The length of an object ID in a repository that uses SHA-256.
+const SHA256_DIGITS: usize = 64;
+
 /// Maximum number of lines of git's trace to search for a redirect.
 const TRACE_LINES_MAX: usize = 2000;
 
@@ -133,12 +136,28 @@ pub fn target_in(trace: &str, url: &str) -> Option<String> {
 
 /// Opens the repository in `folder`, or creates an empty bare repository there.
 pub async fn begin(folder: &Path) -> Result<Repository, GitError> {
+    begin_for(folder, "").await
+}
+
+/// Works like [`begin`]. A new repository gets the hash function of the remote whose `git ls-remote` output is `listing`.
+pub(crate) async fn begin_for(folder: &Path, listing: &str) -> Result<Repository, GitError> {
     if let Some(repository) = Repository::open(folder) {
         return Ok(repository);
     }
-    let init = [&words(&["init", "--quiet", "--bare", "--template="])[..], &[folder.as_os_str()]].concat();
-    Call::new(&init).text().await?;
+    let hash = if listing.find('\t') == Some(SHA256_DIGITS) { "--object-format=sha256" } else { "--object-format=sha1" };
+    let mut options = vec!["init", "--quiet", "--bare", "--template=", hash];
+    // By default git stores each tag as a file of that name, which fails where file names ignore case or some are forbidden.
+    if !cfg!(target_os = "linux") && has_reftable(&super::version().await?) {
+        options.push("--ref-format=reftable");
+    }
+    Call::new(&[&words(&options)[..], &[folder.as_os_str()]].concat()).text().await?;
     Ok(Repository { git_dir: folder.to_owned(), folder: None })
+}
+
+/// Returns whether the git that prints `version` can store refs in a table. Git 2.44 has the option, but not the format.
+fn has_reftable(version: &str) -> bool {
+    let numbers = version.trim_start_matches("git version ").split('.').map_while(|number| number.parse::<u32>().ok());
+    numbers.ge([2, 45])
 }
 
 /// How much history to fetch.
@@ -326,5 +345,11 @@ mod tests {
         ] {
             assert_eq!(target(asked, location), None, "{location}");
         }
+    }
+
+    #[test]
+    fn refs_are_stored_in_a_table_from_git_2_45_on() {
+        let versions = ["2.39.5 (Apple Git-154)", "2.44.0", "2.45.0", "2.51.0.windows.1", "3.0.0"];
+        assert_eq!(versions.map(|version| has_reftable(&format!("git version {version}\n"))), [false, false, true, true, true]);
     }
 }

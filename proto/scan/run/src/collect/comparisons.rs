@@ -17,6 +17,9 @@ use crate::work::runner::Runner;
 use crate::work::workspace::Workspace;
 use task::Task;
 
+/// A scan that inspects this many packages says at its start how to pass a token.
+const LARGE_SCAN_PACKAGES: usize = 100;
+
 /// Returns the results for those of `packages` that have no verdict yet. They come from the comparisons of a network's operators, from
 /// stored facts, or else from an inspection.
 pub(super) async fn compare(
@@ -41,6 +44,11 @@ pub(super) async fn compare(
         return Ok(findings);
     }
     require_git().await?;
+    if tasks.len() >= LARGE_SCAN_PACKAGES
+        && let Some(advice) = workspace.inspector.token_advice().await
+    {
+        eprintln!("note: GitHub may refuse to serve this many repositories without a token. To pass one, {advice}");
+    }
     let _in_use = workspace.cache.lock_for_use().context("locking the cache")?;
     let start = |task: Task, progress: &Progress| {
         let line = progress.line(&task.package);
