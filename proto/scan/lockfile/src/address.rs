@@ -45,6 +45,12 @@ pub(crate) fn host(address: &str) -> &str {
     address.split_once("://").and_then(|(_, rest)| rest.split(['/', '?']).next()).filter(|host| !host.is_empty()).unwrap_or(address)
 }
 
+/// The host of an address in lower case, without a user or a port.
+pub(crate) fn host_name(address: &str) -> String {
+    let url = url::Url::parse(&format!("https://{}", host(address))).ok();
+    url.as_ref().and_then(url::Url::host_str).unwrap_or(address).to_owned()
+}
+
 /// Whether an address is that of a registry, or lies below it. The scheme does not matter, and the registry may be a host alone.
 pub(crate) fn is_below(address: &str, registry: &str) -> bool {
     let address = bare(address);

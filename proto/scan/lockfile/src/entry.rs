@@ -10,6 +10,7 @@ use url::Url;
 
 use crate::address::{self, without_secrets};
 use crate::digest::Digest;
+use crate::hosts::is_fetched;
 use crate::installation::Installation;
 use crate::maven;
 
@@ -205,7 +206,9 @@ impl Entry {
 
     /// The host of an index other than the public one that it may come from, if there is no SHA-256 to compare its bytes with.
     pub fn other_index(&self) -> Option<&str> {
-        self.indexes.first().filter(|_| self.sha256().is_empty()).map(|index| address::host(index))
+        let index = self.indexes.first().filter(|_| self.sha256().is_empty()).map(AsRef::as_ref);
+        let place = self.installation.unpinned_places.first().filter(|_| is_fetched(self) && self.privacy().is_none());
+        index.or(place.map(String::as_str)).map(|place| if place.contains("://") { address::host(place) } else { place })
     }
 
     /// Treats these registries as the public one. Each is an address or a host.
@@ -213,6 +216,9 @@ impl Entry {
         let is_mirror = |address: &str| mirrors.iter().any(|mirror| address::is_below(address, mirror));
         self.reconsider_proxy(is_mirror);
         self.installation.private_sources.retain(|source| !is_mirror(source));
+        let is_host_of_mirror = |host: &str| mirrors.iter().any(|mirror| address::host_name(mirror) == address::host_name(host));
+        self.installation.change.new_hosts.retain(|host| !is_host_of_mirror(host));
+        self.installation.unpinned_places.retain(|place| !(place.contains("://") && is_host_of_mirror(place)));
         let had_index = !self.indexes.is_empty();
         self.indexes.retain(|index| !is_mirror(index));
         if self.indexes.is_empty() {

@@ -10,6 +10,7 @@ use serde::Deserialize;
 
 use crate::Privacy;
 use crate::actions::ActionUse;
+use crate::earlier_origins::OriginChange;
 
 /// Dependencies that are followed for one package. A package beyond that counts as installed.
 const STEPS_MAX: usize = 1000;
@@ -42,6 +43,12 @@ pub struct Installation {
     pub(crate) other_registries: Arc<BTreeSet<String>>,
     /// The hosts in the URLs of a Python package's files.
     pub(crate) file_hosts: BTreeSet<String>,
+    /// The URLs and paths of a Python package's files that no SHA-256 pins. The installer takes whatever it finds there.
+    pub(crate) unpinned_places: BTreeSet<String>,
+    /// How the origin differs from the revision that `--since` names.
+    pub(crate) change: OriginChange,
+    /// Whether the files that a change adds count as installed on every machine.
+    pub(crate) counts_added_files: bool,
     /// What a scan does with the package, if its name is in a private scope.
     pub(crate) privacy: Option<Privacy>,
     /// The `uses:` key that the entry stands for, if it is from a workflow.
@@ -114,6 +121,7 @@ impl Installation {
         self.patch_files.extend(other.patch_files);
         self.bundled_names.extend(other.bundled_names);
         self.file_hosts.extend(other.file_hosts);
+        self.unpinned_places.extend(other.unpinned_places);
         self.is_from_source |= other.is_from_source;
     }
 }

@@ -14,6 +14,7 @@ mod cyclonedx;
 pub mod deb822;
 mod debian;
 mod digest;
+mod earlier_origins;
 mod entry;
 mod format;
 mod go;
@@ -39,6 +40,7 @@ mod text;
 
 pub use address::without_secrets;
 pub use digest::Digest;
+pub use earlier_origins::EarlierOrigins;
 pub use entry::{Entry, Source};
 pub use format::Format;
 pub use go::{lists_indirect_modules as go_lists_indirect_modules, standard_library as go_standard_library};

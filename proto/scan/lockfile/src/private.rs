@@ -81,6 +81,11 @@ impl Entry {
     }
 }
 
+/// Returns whether an element of an entry's sources stands for the public registry, and names no host.
+pub(crate) fn is_placeholder(source: &str) -> bool {
+    source == PUBLIC_CARGO_REGISTRY
+}
+
 /// Marks the entries of one file that may be private. They must still have all of their hosts.
 pub(crate) fn mark(entries: &mut [Entry]) {
     let ranks = ranks(entries);

@@ -254,6 +254,8 @@ pub fn installation(root: PathBuf, reading: Reading, open: Open<'_>) -> Result<V
     }
     if !pins.is_empty() {
         items = items.into_iter().flat_map(|item| constrained(item, &mut pins)).collect();
+        // pip takes a package from the URL in a constraint, even if its version is pinned or only another package requires it.
+        items.extend(pins.into_values().flatten().filter(|pin| pin.entry.source != Some(Source::Registry)));
     }
     for Item { entry, .. } in items.iter_mut().filter(|item| item.entry.source == Some(Source::Registry)) {
         entry.indexes.extend(indexes.iter().cloned());

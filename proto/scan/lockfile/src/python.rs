@@ -40,7 +40,8 @@ impl Entry {
     fn with_files<'f>(self, files: impl IntoIterator<Item = &'f File>) -> Result<Self, String> {
         files.into_iter().try_fold(self, |entry, File { hash, file, url, path, .. }| {
             let digest = hash.as_deref().filter(|hash| !hash.is_empty()).map(Digest::pinned).transpose()?;
-            Ok(entry.with_file(url.as_deref().or(path.as_deref()).or(file.as_deref()), digest.flatten()))
+            let place = url.as_deref().or(path.as_deref());
+            Ok(entry.with_file(place.or(file.as_deref()), digest.clone().flatten()).fetched_from(place, digest.flatten().as_slice()))
         })
     }
 
@@ -58,6 +59,13 @@ impl Entry {
             }
         }
         self.with(digests)
+    }
+
+    /// Notes the URL or the path from which the installer takes a file with these `digests`.
+    fn fetched_from(mut self, place: Option<&str>, digests: &[Digest]) -> Self {
+        let is_pinned = digests.iter().any(|digest| digest.as_str().starts_with("sha256:"));
+        self.installation.unpinned_places.extend(place.filter(|_| !is_pinned).map(without_secrets));
+        self
     }
 
     /// Pins one file for each hash, without a name.

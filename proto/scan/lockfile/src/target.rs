@@ -19,6 +19,12 @@ use crate::installation::{Condition, File};
 use crate::{Entry, Source};
 use python::{Environment, Rank};
 
+/// The files of a pure Python release: a wheel and a source distribution.
+const PURE_FILES: usize = 2;
+
+/// A release with a pure wheel counts as pure if it has at most this many files.
+const FEW_FILES_MAX: usize = 8;
+
 /// Names of the files of one release, from its registry or from results.
 pub type Names = BTreeSet<(Digest, String)>;
 
@@ -103,6 +109,7 @@ impl Target {
                 installed.extend(if best.is_empty() && !pinned.is_empty() { files.iter().collect() } else { best });
             }
         }
+        installed.extend(added_files(entry, &views[1]));
         let unhashed = installed.iter().filter(|file| file.sha256.is_none()).count();
         let installed: BTreeSet<_> = installed.iter().filter_map(|file| file.sha256).collect();
         let apart = views[1].iter().filter_map(|file| Some((file.sha256.filter(|digest| !installed.contains(digest))?, file.name.clone())));
@@ -127,6 +134,11 @@ impl Entry {
         self.installation.conditions.clear();
     }
 
+    /// Makes the files that a change adds count as installed, if the package has few files or the change keeps its other ones.
+    pub fn count_added_files(&mut self) {
+        self.installation.counts_added_files = true;
+    }
+
     /// The names of the files of a Maven release that a build uses: its jar, unless the entry names others. None for other packages.
     pub fn maven_files(&self) -> BTreeSet<String> {
         let Some(release) = self.purl.as_ref().filter(|purl| purl.kind() == Some(PackageType::Maven)) else { return BTreeSet::new() };
@@ -145,6 +157,18 @@ impl Entry {
         let named: BTreeSet<_> = self.installation.files.iter().filter(|file| file.name.is_some()).filter_map(|file| file.sha256).collect();
         self.has_several_files() && (named.is_empty() || !self.sha256().is_subset(&named))
     }
+}
+
+/// Returns the pinned `files` that a change adds, and that count although the target may not install them.
+///
+/// A package with wheels for many platforms is left out, because downloading them all would take too long.
+fn added_files<'f>(entry: &Entry, files: &'f [File]) -> impl Iterator<Item = &'f File> {
+    let (earlier, pinned) = (&entry.installation.change.earlier_files, entry.sha256());
+    let has_pure_wheel = files.iter().filter_map(|file| file.name.as_deref()).any(|name| name.ends_with("-none-any.whl"));
+    // The uploader chooses the files of a new release, so the earlier ones decide too.
+    let is_pure = (1..=PURE_FILES).contains(&earlier.len()) || (has_pure_wheel && pinned.len() <= FEW_FILES_MAX);
+    let counts = entry.installation.counts_added_files && (is_pure || !pinned.is_disjoint(earlier));
+    files.iter().filter(move |file| counts && file.sha256.is_some_and(|digest| pinned.contains(&digest) && !earlier.contains(&digest)))
 }
 
 fn is_python(entry: &Entry) -> bool {

@@ -12,7 +12,7 @@ use std::rc::Rc;
 
 use quorate_lockfile::project::{Item, Open, Project, ProjectError};
 use quorate_lockfile::release::unqualified;
-use quorate_lockfile::{Entry, Source, patches};
+use quorate_lockfile::{EarlierOrigins, Entry, Source, patches};
 
 use crate::earlier::{Earlier, Revision};
 use crate::search::{Search, SearchError};
@@ -153,8 +153,10 @@ impl Comparison {
             versions.now.add(item);
             open.entry((package(&item.entry), item.entry.version.clone())).or_default().push(number);
         }
+        let mut origins = EarlierOrigins::default();
         for earlier in self.earlier_files.iter().filter(|_| !candidates.is_empty()) {
             for item in earlier.items(revision, &mut notes) {
+                origins.add(&item);
                 if let Some(numbers) = open.get_mut(&(package(&item.entry), item.entry.version.clone())) {
                     numbers.retain(|number| !candidates[*number].entry.is_covered_by(&item.entry));
                 }
@@ -165,10 +167,11 @@ impl Comparison {
         }
         let open: HashSet<_> = open.into_values().flatten().collect();
         let mut changed = Vec::new();
-        for (number, item) in candidates.into_iter().enumerate() {
+        for (number, mut item) in candidates.into_iter().enumerate() {
             // A file that differs can include one that does not.
             let is_unread_as_before = item.entry.unread.is_some() && self.unread.contains(&item.file);
             if open.contains(&number) && !is_unread_as_before {
+                origins.compare(&mut item);
                 changed.push(item);
             } else {
                 self.leave_out(&item);

@@ -76,6 +76,10 @@ pub enum Reason {
     /// The package may come from this index, which is not known as a mirror.
     UnknownIndex(String),
 
+    /// The change takes the package from this host, which the project has not used before.
+    NewHost(String),
+    /// The change removes the hash that pinned the package.
+    LostHash,
     /// The pinned hash is not that of the published file, which has this digest.
     WrongHash(Digest),
     /// The pinned sum is not that of the published Go module, which has this sum.
@@ -200,6 +204,8 @@ impl Reason {
             Self::Malware(_) => RowState::Verdict(State::Compromised),
             Self::UnusualHost(_)
             | Self::UnknownIndex(_)
+            | Self::NewHost(_)
+            | Self::LostHash
             | Self::MayBePrivate(_)
             | Self::Withheld(_)
             | Self::DependencyConfusion { .. }

@@ -35,7 +35,7 @@ use crate::work::failure::{Cause, Failure};
 type Rule = fn(&PackageFacts<'_>, &PackageResult, &Criteria<'_>) -> Option<Reason>;
 
 /// The rules in their order of precedence, the weakest first. A later reason names the package's state, but the gravest outcome stays.
-const RULES: [Rule; 10] = [
+const RULES: [Rule; 11] = [
     local_archive,
     other_commit_under_tag,
     pinned_checksum,
@@ -44,6 +44,7 @@ const RULES: [Rule; 10] = [
     unresolved_reference,
     privacy,
     missing_privacy_setting,
+    weaker_origin,
     malware,
     reference_problems,
 ];
@@ -226,6 +227,15 @@ fn missing_privacy_setting(facts: &PackageFacts<'_>, result: &PackageResult, cri
     let is_python = entry.purl.as_ref().is_some_and(|package| package.kind() == Some(PackageType::Pypi));
     let reason = Reason::NeedsPrivacySetting { can_pin_hashes: is_python && !entry.may_be_private() };
     (is_undeclared && result.state() == RowState::OtherHost).then_some(reason)
+}
+
+/// A review of the registry's file says nothing about a change that lets the installer take other bytes.
+fn weaker_origin(facts: &PackageFacts<'_>, result: &PackageResult, _: &Criteria<'_>) -> Option<Reason> {
+    let entry = facts.entry();
+    if is_settled(result) || !matches!(result.state(), RowState::Verdict(_)) || entry.privacy().is_some() {
+        return None;
+    }
+    entry.new_host().map(|host| Reason::NewHost(host.to_owned())).or(entry.has_lost_hash().then_some(Reason::LostHash))
 }
 
 /// Known malware fails whatever else is known about it, and nothing accepts it. The registry has often removed such a release already.

@@ -38,6 +38,7 @@ struct Package {
     marker: Option<String>,
     #[serde(default)]
     files: Vec<File>,
+    #[serde(alias = "hg", alias = "svn", alias = "bzr")]
     git: Option<String>,
     revision: Option<String>,
     url: Option<String>,

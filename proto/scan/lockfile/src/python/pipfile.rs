@@ -42,6 +42,7 @@ struct Pinned {
     hashes: Vec<String>,
     markers: Option<String>,
     index: Option<String>,
+    #[serde(alias = "hg", alias = "svn", alias = "bzr")]
     git: Option<String>,
     r#ref: Option<String>,
     path: Option<String>,

@@ -66,7 +66,9 @@ fn entry(package: Package) -> Result<Entry, String> {
     let mut entry = Entry::new("pypi", package.name.get_ref(), package.version.as_deref()).only_if(package.marker.as_deref());
     for File { name, hashes, place, .. } in files() {
         let digests = hashes.iter().map(|(algorithm, hex)| Digest::pinned(&format!("{algorithm}:{hex}"))).collect::<Result<Vec<_>, _>>()?;
-        entry = entry.with_file(name.as_deref().or(place.url.as_deref()).or(place.path.as_deref()), digests.into_iter().flatten());
+        let digests: Vec<_> = digests.into_iter().flatten().collect();
+        let place = place.url.as_deref().or(place.path.as_deref());
+        entry = entry.fetched_from(place, &digests).with_file(name.as_deref().or(place), digests);
     }
     entry.published = newest(files().map(|file| file.uploaded.as_ref()));
     entry.marker = package.marker;

@@ -36,6 +36,10 @@ impl Reason {
             Self::UnusualHost(host) => format!("comes from {host}, unlike most packages here, {NO_SHA256}"),
             Self::UnknownIndex(host) => format!("may come from {host}, which is not known as a mirror, {NO_SHA256}"),
 
+            Self::NewHost(host) => {
+                format!("now comes from {host}, which the project has not used. If that is your proxy, pass --mirror {host}")
+            }
+            Self::LostHash => "the change removes its hash, so the installer no longer checks what it downloads".to_owned(),
             Self::WrongHash(published) => format!("not the published file: that is {published}"),
             Self::WrongSum(published) => format!("not the published module: that is {published}"),
             Self::UnsignedSum => format!("too few operators have signed its sum; {earlier}"),

@@ -61,11 +61,14 @@ impl KnownProject {
         }
     }
 
-    /// Extends the selection to the packages that are installed only on platforms other than the target.
+    /// Extends the selection to the packages and the added files that are installed only on platforms other than the target.
     pub(crate) fn include_other_platforms(&mut self) {
         let left_out: Vec<_> = self.project.items.iter().map(|item| self.choice_by(&item.entry, &self.given).is_left_out).collect();
-        for (item, _) in self.project.items.iter_mut().zip(left_out).filter(|(_, is_left_out)| *is_left_out) {
-            item.entry.install_everywhere();
+        for (item, is_left_out) in self.project.items.iter_mut().zip(left_out) {
+            item.entry.count_added_files();
+            if is_left_out {
+                item.entry.install_everywhere();
+            }
         }
     }
 
