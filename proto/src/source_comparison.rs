@@ -17,6 +17,9 @@ use crate::track_record::{Departure, Weight};
 use crate::verified::{CLOCK_SKEW_MAX, RejectError, open};
 use crate::{ArtifactId, ArtifactSlot, Digest, FileName, NodeId, OperatorId, Purl, SecretKey, Timestamp};
 
+/// The version of the rules by which this program compares a package with its source.
+pub const COMPARISON_RULES: u32 = 2;
+
 /// The most paths that a [`FileList`] names.
 pub const PATHS_LISTED_MAX: usize = 32;
 /// The longest path that a [`FileList`] names, in bytes. A file with a longer path is only counted.
@@ -51,6 +54,9 @@ pub struct ComparisonAttestation {
 #[serde(rename_all = "camelCase")]
 #[non_exhaustive]
 pub struct ComparisonFindings {
+    /// The version of the rules that the node compared by. It is absent in version 1, whose `checked` may be wrong.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rules: Option<u32>,
     /// The published file, as the node saw it on the registry.
     pub registry: RegistryView,
     /// The file's other checksums, such as `sha512:` and hex digits, because npm's lock files do not pin a SHA-256.
@@ -128,7 +134,7 @@ pub struct VerifiedComparison {
 impl ComparisonFindings {
     /// Creates findings without a commit or further checksums.
     pub fn new(registry: RegistryView, account: Account, files: ComparedFiles) -> Self {
-        Self { registry, checksums: BTreeSet::new(), source: None, account, files }
+        Self { rules: Some(COMPARISON_RULES), registry, checksums: BTreeSet::new(), source: None, account, files }
     }
 
     /// Returns whether the comparison speaks against the file: it found unexplained code or a trust downgrade.
@@ -143,6 +149,11 @@ impl ComparisonFindings {
     /// Returns whether the commit confirms all of the file's code, and nothing speaks against the file. It may still have risk signals.
     pub fn is_checked(&self) -> bool {
         self.files.status == CodeStatus::Checked && !self.is_flagged()
+    }
+
+    /// Returns whether the findings say as much as a comparison by this program would: they follow its rules, and name a commit.
+    pub fn is_conclusive(&self) -> bool {
+        self.rules >= Some(COMPARISON_RULES) && self.account.commit.is_some()
     }
 
     /// Removes the details that decide nothing. A publisher can make them long on purpose.

@@ -40,6 +40,9 @@ pub struct ComparisonVerdict {
     pub public_since: Option<Timestamp>,
     /// The file's other checksums that a quorum has stated.
     pub checksums: BTreeSet<String>,
+    /// Whether a quorum has given the answer by the current rules and with a commit. Only then can it replace a client's own comparison.
+    #[serde(default, rename = "conclusive", skip_serializing_if = "std::ops::Not::not")]
+    pub is_conclusive: bool,
 }
 
 /// One operator's vote, combined from the latest comparison of each of its nodes.
@@ -106,9 +109,11 @@ pub fn tally_comparisons_as_of<'c>(
     seats.remove_unaccepted(as_of);
     let stated: BTreeSet<_> = seats.all().flat_map(|one| &one.findings().checksums).collect();
     let is_agreed = |checksum: &&String| seats.is_quorum(|own| own.iter().all(|one| one.findings().checksums.contains(*checksum)));
+    let state = seats.state();
     ComparisonVerdict {
         artifact: artifact.clone(),
-        state: seats.state(),
+        state,
+        is_conclusive: seats.is_quorum(|own| worst_answer(own) <= state && own.iter().any(|one| one.findings().is_conclusive())),
         threshold: seats.quorum.threshold(),
         votes: seats.votes(),
         signals,

@@ -133,13 +133,13 @@ impl Network {
         self.comparisons(package).iter().any(|verdict| verdict.objections().next().is_some())
     }
 
-    /// Returns the release's files in which a quorum has found nothing. There are none if an operator objects to one of its files, because
-    /// whoever changed that file could have changed the others too.
+    /// Returns the release's files that a quorum has compared with a commit, and found nothing in. There are none if an operator objects to
+    /// one of its files, because whoever changed that file could have changed the others too.
     pub(crate) fn undisputed(&self, package: &Purl) -> Vec<&ComparisonVerdict> {
         if self.has_objection(package) {
             return Vec::new();
         }
-        self.comparisons(package).iter().filter(|verdict| verdict.undisputed().is_some()).collect()
+        self.comparisons(package).iter().filter(|verdict| verdict.is_conclusive && verdict.undisputed().is_some()).collect()
     }
 
     /// Returns the finding if a quorum of comparisons has flagged a file that may be installed, and this machine has found nothing in that
