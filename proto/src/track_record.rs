@@ -138,6 +138,12 @@ pub enum DepartureKind {
     ChangedInstallFile,
     /// A new dependency has an install script.
     DependencyScript,
+    /// Installers may unpack other files from the archive than the comparison has seen.
+    AmbiguousArchive,
+    /// The manifest has a setting that the commit lacks, and that is not known to be harmless.
+    UnknownSetting,
+    /// A file that only stated the version in earlier releases has other code.
+    CodeInVersionFile,
     /// A kind that a later version has added.
     #[serde(other)]
     Unknown,
@@ -331,6 +337,9 @@ impl DepartureKind {
             Self::LargeHistory => "its repository's history is too large to read, so its branch and committers were not checked",
             Self::ChangedInstallFile => "a file that runs at installation has changed, and no commit contains it",
             Self::DependencyScript => "it has a new dependency with an install script",
+            Self::AmbiguousArchive => "installers may unpack other files from its archive than were compared",
+            Self::UnknownSetting => "its manifest has a setting that its commit lacks, and that is not known to be harmless",
+            Self::CodeInVersionFile => "a file that only stated the version now has other code",
             Self::Unknown => "it departs from earlier releases in a way that only a newer Quorate knows",
         }
     }

@@ -44,7 +44,7 @@ pub use diff::{published_diff, reversed_diff};
 pub use form::{FormError, NormalForm, content_digests, normal_form};
 pub use limits::{LimitError, Limits, Quantity};
 pub use manifest::jar::jar_manifest;
-pub use members::{ArchiveMember, Members, members};
+pub use members::{ArchiveMember, Members, Structure, members, members_with_structure};
 pub use names::folded_name;
 pub use pass::Pass;
 pub use reading::{Codec, Container};

@@ -3,6 +3,7 @@
 //! Finds names that could be written outside of the target folder, that tools read in different ways, or that collide
 //! on a file system that ignores case or accents. The check for collisions is coarse on purpose: a false alarm appears
 //! on both sides of a comparison, so it changes nothing.
+//! Members with the same place are added as harmless, because that depends on their contents: see [`Structure`](crate::Structure).
 //! SPEC normal-form: Names, Links.
 
 use std::borrow::Cow;
@@ -51,7 +52,7 @@ fn lint_stripped(members: &[Member<'_>], findings: &mut Findings) {
         let place = member.name.get(first..).unwrap_or_default();
         if *places.entry(place).or_insert(&*member.name) != &*member.name {
             let detail = "the same as another member but for the first part of the name, which npm drops";
-            findings.add(AnomalyKind::CollidingName, Some(&member.name), detail);
+            findings.add_harmless(AnomalyKind::CollidingName, Some(&member.name), detail);
         }
     }
 }
@@ -76,7 +77,7 @@ fn lint_name(name: &[u8], findings: &mut Findings) {
         add(AnomalyKind::PathEscape, "`..` in the name");
     }
     if parts().any(|part| part == b".") || name.split(|&byte| byte == b'/').skip(1).any(<[u8]>::is_empty) {
-        add(AnomalyKind::NonCanonical, "`.` or an empty part in the name");
+        findings.add_harmless(AnomalyKind::NonCanonical, Some(name), "`.` or an empty part in the name");
     }
 }
 
@@ -99,7 +100,9 @@ fn has_drive(name: &[u8]) -> bool {
 
 fn lint_type(member: &Member<'_>, findings: &mut Findings) {
     if member.kind == Kind::Special {
-        findings.add(AnomalyKind::SpecialFile, Some(&member.name), "device, FIFO or socket");
+        // Java's tools write such a mode for directories.
+        let add = if member.name.ends_with(b"/") { Findings::add_harmless } else { Findings::add };
+        add(findings, AnomalyKind::SpecialFile, Some(&member.name), "device, FIFO or socket");
     }
 }
 
@@ -107,7 +110,7 @@ fn lint_duplicates(members: &[Member<'_>], findings: &mut Findings) {
     let mut seen = HashSet::with_capacity(members.len());
     for member in members {
         if !seen.insert(&*member.name) {
-            findings.add(AnomalyKind::DuplicateName, Some(&member.name), "name of an earlier member");
+            findings.add_harmless(AnomalyKind::DuplicateName, Some(&member.name), "name of an earlier member");
         }
     }
 }
@@ -126,7 +129,7 @@ fn lint_collisions(members: &[Member<'_>], findings: &mut Findings) {
             let spelling = spellings.entry(names::fold(prefix)).or_insert(prefix);
             if *spelling != prefix {
                 let detail = "folds to the same name as another member or its parent";
-                findings.add(AnomalyKind::CollidingName, Some(prefix), detail);
+                findings.add_harmless(AnomalyKind::CollidingName, Some(prefix), detail);
                 *spelling = prefix;
             }
         }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use quorate_proto::Digest;
-use quorate_proto::comparison::Executable;
+use quorate_proto::comparison::{Anomaly, AnomalyKind, Executable};
 
 use crate::limits::{LimitError, Limits};
 use crate::reading::{Container, Kind, ReadState};
@@ -32,9 +32,31 @@ pub struct ArchiveMember {
     pub content: Option<Box<[u8]>>,
 }
 
+/// The parts of an archive's structure that [`Members`] does not show.
+///
+/// Members that an installer writes to the same place are not listed here. The caller must compare their contents.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct Structure {
+    /// The first faults because of which an installer may unpack other files than the listed ones.
+    pub ambiguities: Vec<Anomaly>,
+    /// The names of the members that are symbolic or hard links.
+    pub links: BTreeSet<String>,
+}
+
 /// Reads the members of an archive. Holds at most `held_bytes_max` bytes of contents, the smallest first, so that padding cannot
 /// hide a script.
 pub fn members(bytes: &[u8], file_name: &str, limits: &Limits, held_bytes_max: u64) -> Result<Members, LimitError> {
+    members_with_structure(bytes, file_name, limits, held_bytes_max).map(|(members, _)| members)
+}
+
+/// Works like [`members`], and also returns the archive's structure.
+pub fn members_with_structure(
+    bytes: &[u8],
+    file_name: &str,
+    limits: &Limits,
+    held_bytes_max: u64,
+) -> Result<(Members, Structure), LimitError> {
     let reading = archive::read(bytes, file_name, limits, None)?;
     let mut sizes: Vec<_> = reading.members.iter().map(|member| member.content.summary.size).collect();
     sizes.sort_unstable();
@@ -52,5 +74,11 @@ pub fn members(bytes: &[u8], file_name: &str, limits: &Limits, held_bytes_max: u
         executable: executable::classify([&member]),
         content: member.link.or(member.content.held),
     });
-    Ok(Members { all: all.collect(), is_complete: reading.state == ReadState::Complete && reading.container != Container::Opaque })
+    let is_complete = reading.state == ReadState::Complete && reading.container != Container::Opaque;
+    let links = reading.members.iter().filter(|member| matches!(member.kind, Kind::Symlink | Kind::Hardlink));
+    let mut ambiguities = reading.findings.ambiguities();
+    // Installers unpack the members of a wheel whatever its `RECORD` lists.
+    ambiguities.retain(|anomaly| anomaly.kind != AnomalyKind::ManifestMismatch);
+    let structure = Structure { ambiguities, links: links.map(|member| names::display(&member.name)).collect() };
+    Ok((Members { all: all.collect(), is_complete }, structure))
 }

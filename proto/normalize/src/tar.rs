@@ -110,10 +110,10 @@ impl TarReader<'_, '_, '_> {
         let len = self.stream.fill(&mut block)?;
         self.skeleton.update(block.get(..len).unwrap_or_default());
         if len < BLOCK_BYTES {
-            let what = if len == 0 { "no end of archive" } else { "header cut off" };
-            self.reading.findings.add(AnomalyKind::Truncated, None, format!("{what} at {offset}"));
-            if len > 0 {
-                self.reading.state = crate::reading::ReadState::Broken;
+            if len == 0 {
+                self.reading.findings.add_harmless(AnomalyKind::Truncated, None, format!("no end of archive at {offset}"));
+            } else {
+                self.reading.broken(AnomalyKind::Truncated, None, format!("header cut off at {offset}"));
             }
             return Ok(Next::End);
         }
@@ -302,7 +302,7 @@ impl TarReader<'_, '_, '_> {
             findings.add(AnomalyKind::TrailingData, None, format!("data after the end of archive: {len} bytes, {digest}"));
         }
         if len < 512 || !len.is_multiple_of(512) {
-            findings.add(AnomalyKind::NonCanonical, None, format!("end of archive of {} bytes", len + 512));
+            findings.add_harmless(AnomalyKind::NonCanonical, None, format!("end of archive of {} bytes", len + 512));
         }
         self.reading.facts.add(Pass::TarFormat, len.to_le_bytes().to_vec());
         Ok(())

@@ -46,14 +46,16 @@ pub enum TallyVersion {
     /// `quorate-tally/14`: knows further [kinds of departure](DepartureKind), which earlier versions read as unknown, and policies may
     /// have version 7, with [cooldowns](crate::cooldown).
     V14,
+    /// `quorate-tally/15`: knows the kinds of departure for an ambiguous archive, an unknown setting and code in a version file.
+    V15,
 }
 
 impl TallyVersion {
     /// All versions, the earliest first.
-    pub const ALL: &[Self] = &[Self::V6, Self::V7, Self::V8, Self::V9, Self::V10, Self::V11, Self::V12, Self::V13, Self::V14];
+    pub const ALL: &[Self] = &[Self::V6, Self::V7, Self::V8, Self::V9, Self::V10, Self::V11, Self::V12, Self::V13, Self::V14, Self::V15];
 
     /// The newest version.
-    pub const NEWEST: Self = Self::V14;
+    pub const NEWEST: Self = Self::V15;
 
     /// The name, as in verdicts.
     pub const fn name(self) -> &'static str {
@@ -67,6 +69,7 @@ impl TallyVersion {
             Self::V12 => "quorate-tally/12",
             Self::V13 => "quorate-tally/13",
             Self::V14 => "quorate-tally/14",
+            Self::V15 => "quorate-tally/15",
         }
     }
 
@@ -98,7 +101,11 @@ impl TallyVersion {
 
     /// A kind of departure as the programs of this version read it. A kind that no version knows yet counts as an unknown, strong signal.
     pub(crate) fn read_kind(self, kind: DepartureKind) -> DepartureKind {
-        let last_known = if self >= Self::V14 { DepartureKind::DependencyScript } else { DepartureKind::FirstRelease };
+        let last_known = match self {
+            Self::V15 => DepartureKind::CodeInVersionFile,
+            Self::V14 => DepartureKind::DependencyScript,
+            _ => DepartureKind::FirstRelease,
+        };
         if kind > last_known { DepartureKind::Unknown } else { kind }
     }
 

@@ -89,7 +89,7 @@ fn read_header<'a>(bytes: &'a [u8], fields: &mut Fields<'a>, reading: &mut Readi
     if flags & FLAG_EXTRA != 0 {
         let len = fields.u16()?;
         let extra = fields.take(usize::from(len))?;
-        reading.findings.add(AnomalyKind::NonCanonical, None, format!("extra field in the gzip header: {}", describe(extra)));
+        reading.findings.add_harmless(AnomalyKind::NonCanonical, None, format!("extra field in the gzip header: {}", describe(extra)));
     }
     if flags & FLAG_NAME != 0 {
         let name = zero_terminated(fields)?;
@@ -98,7 +98,7 @@ fn read_header<'a>(bytes: &'a [u8], fields: &mut Fields<'a>, reading: &mut Readi
     }
     if flags & FLAG_COMMENT != 0 {
         let comment = zero_terminated(fields)?;
-        reading.findings.add(AnomalyKind::NonCanonical, None, format!("comment in the gzip header: {}", describe(comment)));
+        reading.findings.add_harmless(AnomalyKind::NonCanonical, None, format!("comment in the gzip header: {}", describe(comment)));
     }
     if flags & FLAG_HEADER_CRC != 0 {
         let header = span(bytes, 0, len64(bytes) - len64(fields.rest()));
@@ -113,7 +113,8 @@ fn read_header<'a>(bytes: &'a [u8], fields: &mut Fields<'a>, reading: &mut Readi
 
 /// Checks the name in the header, because some tools write the contents to a file of this name.
 fn lint_name(name: &[u8], reading: &mut Reading<'_>) {
-    let mut add = |kind, what: &str| reading.findings.add(kind, None, format!("name in the gzip header: {what}, {}", describe(name)));
+    let mut add =
+        |kind, what: &str| reading.findings.add_harmless(kind, None, format!("name in the gzip header: {what}, {}", describe(name)));
     if name.len() > NAME_BYTES_MAX {
         add(AnomalyKind::NonCanonical, "longer than any file name");
     }

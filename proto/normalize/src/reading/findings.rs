@@ -1,6 +1,9 @@
 //! Faults of an archive, in the order in which they were found.
 //!
 //! A fault is *excused* if a pass drops it: it is listed for one archive alone, and no anomaly of a comparison.
+//!
+//! Every other fault is also an *ambiguity*, which means that installers may unpack other files than this reader lists, unless the
+//! reader adds it as harmless.
 
 use quorate_proto::Digest;
 use quorate_proto::comparison::{Anomaly, AnomalyKind, Side};
@@ -13,7 +16,11 @@ use crate::names;
 pub(crate) struct Findings {
     faults: List,
     excused: List,
+    ambiguities: Vec<Finding>,
 }
+
+/// The most ambiguities that are kept. One is enough to hold a package.
+const AMBIGUITIES_MAX: usize = 8;
 
 /// A bounded list of faults. Further ones are counted and hashed, so that two long lists can still be compared.
 struct List {
@@ -42,11 +49,30 @@ pub(crate) struct Mark {
 
 impl Findings {
     pub(super) fn new(list_max: usize) -> Self {
-        Self { faults: List::new(list_max), excused: List::new(list_max) }
+        Self { faults: List::new(list_max), excused: List::new(list_max), ambiguities: Vec::new() }
     }
 
     pub(crate) fn add(&mut self, kind: AnomalyKind, member: Option<&[u8]>, detail: impl Into<String>) {
+        let detail = detail.into();
+        self.add_ambiguity(kind, member, &detail);
+        self.add_harmless(kind, member, detail);
+    }
+
+    /// Adds a fault that does not change which files an installer unpacks.
+    pub(crate) fn add_harmless(&mut self, kind: AnomalyKind, member: Option<&[u8]>, detail: impl Into<String>) {
         self.faults.push(Finding::new(kind, member.map(names::display), detail.into()));
+    }
+
+    /// Adds an ambiguity that is no fault in a comparison with a rebuild.
+    pub(crate) fn add_ambiguity(&mut self, kind: AnomalyKind, member: Option<&[u8]>, detail: &str) {
+        if self.ambiguities.len() < AMBIGUITIES_MAX {
+            self.ambiguities.push(Finding::new(kind, member.map(names::display), detail.to_owned()));
+        }
+    }
+
+    /// Returns the first ambiguities.
+    pub(crate) fn ambiguities(&self) -> Vec<Anomaly> {
+        self.ambiguities.iter().map(|finding| finding.clone().into_anomaly(Side::Published)).collect()
     }
 
     /// Adds a fault of a member whose name is already formatted for people.
@@ -75,6 +101,7 @@ impl Findings {
 
     /// Adds the findings of a nested archive, with `prefix` before the names.
     pub(crate) fn absorb(&mut self, prefix: &[u8], part: Findings) {
+        self.ambiguities.extend(part.ambiguities);
         self.faults.absorb(prefix, part.faults);
         self.excused.absorb(prefix, part.excused);
     }

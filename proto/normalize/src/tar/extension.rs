@@ -19,6 +19,9 @@ const DIGITS_MAX: usize = 20;
 /// Longest name of a user or group, and longest comment. `git archive` writes a commit id as a comment.
 const TEXT_BYTES_MAX: usize = 256;
 
+/// The prefixes of the pax records in which packers keep attributes that no installer restores.
+const VENDORS: [&str; 3] = ["LIBARCHIVE.", "NODETAR.", "SCHILY."];
+
 /// What earlier extension headers of the archive had.
 #[derive(Default)]
 pub(super) struct Earlier {
@@ -100,6 +103,9 @@ impl Pending {
         for (key, value) in parse_records(data, findings) {
             let is_known = matches!(key.as_str(), "path" | "linkpath" | "size");
             let mut report: fn(&mut Findings, AnomalyKind, Option<&[u8]>, String) = Findings::add;
+            if VENDORS.iter().any(|vendor| key.starts_with(vendor)) {
+                report = Findings::add_harmless;
+            }
             if packer.take(&key, &value) {
                 self.facts.add(Pass::TarPackerRecords, key.clone().into_bytes());
                 self.facts.add(Pass::TarPackerRecords, value.clone());
@@ -152,7 +158,9 @@ impl Names<'_> {
             }
         } else if !needs_extension || !is_stand_in(short, chosen) {
             let shown = crate::names::display(in_header);
-            findings.add(AnomalyKind::HeaderMismatch, Some(chosen), format!("extended {key} overrides `{shown}`"));
+            // Packers shorten a name that does not fit in many ways, and every installer takes the extension then.
+            let add = if needs_extension { Findings::add_harmless } else { Findings::add };
+            add(findings, AnomalyKind::HeaderMismatch, Some(chosen), format!("extended {key} overrides `{shown}`"));
         }
         chosen.clone()
     }
@@ -241,6 +249,10 @@ fn parse_records(data: &[u8], findings: &mut Findings) -> Vec<(String, Vec<u8>)>
             findings.add(AnomalyKind::NonCanonical, None, format!("pax records cannot be read: {}", describe(rest)));
             break;
         };
+        if value.contains(&b'\n') || key.contains('\n') {
+            // npm splits the records at line ends, so it would find further ones.
+            findings.add_ambiguity(AnomalyKind::NonCanonical, None, "pax record with a line end");
+        }
         records.push((key, value.to_vec()));
         rest = next;
     }

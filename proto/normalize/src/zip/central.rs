@@ -82,13 +82,15 @@ impl<'a> Central<'a> {
     /// Returns the type, and adds a finding if name and mode disagree about it.
     pub(super) fn kind(&self, findings: &mut Findings) -> Kind {
         let named_directory = self.name.last() == Some(&b'/');
+        // Installers take every name with a slash for a directory, and Java's tools write arbitrary modes for those.
+        let add = if named_directory { Findings::add_harmless } else { Findings::add };
         let kind = match self.mode() & TYPE_MASK {
             TYPE_SYMLINK => Kind::Symlink,
             TYPE_FIFO | TYPE_CHARACTER | TYPE_BLOCK | TYPE_SOCKET => Kind::Special,
             0 | TYPE_FILE | TYPE_DIRECTORY if named_directory => Kind::Directory,
             0 | TYPE_FILE | TYPE_DIRECTORY => Kind::File,
             _ => {
-                findings.add(AnomalyKind::SpecialFile, Some(self.name), format!("file type {:o}", self.mode() & TYPE_MASK));
+                add(findings, AnomalyKind::SpecialFile, Some(self.name), format!("file type {:o}", self.mode() & TYPE_MASK));
                 Kind::Special
             }
         };
@@ -96,10 +98,10 @@ impl<'a> Central<'a> {
         let is_typed = self.mode() & TYPE_MASK != 0;
         let dos_directory = self.external & DOS_DIRECTORY != 0;
         if (is_typed && mode_directory != named_directory) || (dos_directory && !named_directory) {
-            findings.add(AnomalyKind::HeaderMismatch, Some(self.name), "name and attributes disagree about being a directory");
+            add(findings, AnomalyKind::HeaderMismatch, Some(self.name), "name and attributes disagree about being a directory".to_owned());
         }
         if kind == Kind::File && !is_typed && self.mode() & 0o111 != 0 {
-            findings.add(AnomalyKind::NonCanonical, Some(self.name), "executable bit without a file type");
+            findings.add_harmless(AnomalyKind::NonCanonical, Some(self.name), "executable bit without a file type");
         }
         if kind != Kind::Directory && self.mode() & SET_ID_BITS != 0 {
             findings.add(AnomalyKind::SpecialFile, Some(self.name), "set-user-id or set-group-id bit");

@@ -113,7 +113,7 @@ fn parse_end(bytes: &[u8], offset: u64, reading: &mut Reading<'_>) -> Option<End
         None => reading.findings.add(AnomalyKind::Truncated, None, format!("archive comment cut off: {}", describe(fields.rest()))),
         Some(comment) => {
             if !comment.is_empty() {
-                reading.findings.add(AnomalyKind::NonCanonical, None, format!("archive comment: {}", describe(comment)));
+                reading.findings.add_harmless(AnomalyKind::NonCanonical, None, format!("archive comment: {}", describe(comment)));
             }
             if !fields.rest().is_empty() {
                 let detail = format!("data after the archive: {}", describe(fields.rest()));

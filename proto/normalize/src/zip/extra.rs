@@ -14,6 +14,9 @@ const UNIX_OLD: u16 = 0x5855;
 const UNIX_OWNER: u16 = 0x7855;
 const UNIX_OWNER_NEW: u16 = 0x7875;
 
+/// The fields with which Java marks a jar, and Android aligns its members. Other fields can rename a member.
+const JAR_MARKS: [u16; 2] = [0xcafe, 0xd935];
+
 /// Most bytes that passes drop of one header. One field of each kind fits, but no hidden data.
 const DROPPED_BYTES_MAX: usize = 128;
 
@@ -68,7 +71,10 @@ impl<'a> Extra<'a> {
                 self.zip64 = Some(std::iter::from_fn(|| fields.u64()).collect());
             }
             (_, Some((pass, _))) => self.drop_field(pass, tag, value),
-            _ => findings.add(AnomalyKind::NonCanonical, Some(name), format!("extra field {tag:#06x}: {}", describe(value))),
+            _ => {
+                let add = if JAR_MARKS.contains(&tag) { Findings::add_harmless } else { Findings::add };
+                add(findings, AnomalyKind::NonCanonical, Some(name), format!("extra field {tag:#06x}: {}", describe(value)));
+            }
         }
     }
 

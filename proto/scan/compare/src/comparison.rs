@@ -15,6 +15,7 @@ mod source_changes;
 
 use std::sync::{Arc, Mutex, OnceLock};
 
+use quorate_normalize::Structure;
 use quorate_proto::Digest;
 use quorate_proto::attested::Attested;
 use quorate_proto::result::FoundBy;
@@ -28,14 +29,14 @@ use quorate_rules::releases::baseline::Baseline;
 use crate::error::InspectError;
 use crate::git::Upstream;
 use crate::memory::PreviousRelease;
-use crate::registry::Artifact;
+use crate::registry::{Artifact, contents_with_structure};
 pub use crate::registry::{contents_of, read_contents};
 use crate::source::Candidate;
 use baselines::CachedBaseline;
 use commit::{LookBack, Tree};
 use context::Context;
 use depth::Depth;
-use history::{ReleaseHistory, previous_release};
+use history::{ReleaseHistory, previous_release, unlisted_repository};
 use locate::{Located, Rewrite};
 use observe::KnownDescent;
 
@@ -50,6 +51,7 @@ pub struct SourceComparison {
     history: Arc<ReleaseHistory>,
     /// The files of the package.
     pub published: Arc<Contents>,
+    structure: Arc<Structure>,
     /// The result of the search for the release's commit.
     pub located: Located,
     /// The files of the release's commit, or else of the previous release's commit.
@@ -95,6 +97,7 @@ struct Search {
     artifact: Artifact,
     history: Arc<ReleaseHistory>,
     published: Arc<Contents>,
+    structure: Arc<Structure>,
     located: Located,
     repository: RepositoryStatus,
     is_rerelease: bool,
@@ -106,9 +109,9 @@ impl SourceComparison {
         let mut history = ReleaseHistory::of(&context, &artifact, depth).await?;
         let (located, repository) = Box::pin(history.locate()).await?;
         // The files are read after the search, so that a package that waits for its repository takes little memory.
-        let published = Arc::new(contents_of(&artifact).await?);
-        let history = Arc::new(history);
-        let search = Search { context, artifact, history, published, located, repository, is_rerelease: false };
+        let (published, structure) = contents_with_structure(&artifact).await?;
+        let (history, published, structure) = (Arc::new(history), Arc::new(published), Arc::new(structure));
+        let search = Search { context, artifact, history, published, structure, located, repository, is_rerelease: false };
         let may_skip_history = depth == Depth::Settled && repository == RepositoryStatus::Established;
         let look_back = if may_skip_history { LookBack::IfDowngradable } else { LookBack::IfUnexplained };
         let comparison = Box::pin(Self::read(search, look_back)).await?;
@@ -133,6 +136,7 @@ impl SourceComparison {
             artifact: self.artifact.clone(),
             history: Arc::clone(&self.history),
             published: Arc::clone(&self.published),
+            structure: Arc::clone(&self.structure),
             located: self.located.clone(),
             repository: self.status.address,
             is_rerelease: self.is_rerelease,
@@ -155,7 +159,7 @@ impl SourceComparison {
     }
 
     async fn read(search: Search, look_back: LookBack) -> Result<Self, InspectError> {
-        let Search { context, artifact, history, published, located, repository, is_rerelease } = search;
+        let Search { context, artifact, history, published, structure, located, repository, is_rerelease } = search;
         let packaging = artifact.packaging;
         let Tree { files: commit_files, is_final } = commit::read_tree(&history, &located, &published, packaging, look_back).await?;
         let is_rollback = commit::is_rollback(&history, &located).await?;
@@ -187,15 +191,23 @@ impl SourceComparison {
         // A commit whose manifest has the version can be followed by others with the same version, which an outdated mirror lacks.
         let is_named = located.candidates.first().is_some_and(|own| own.source.found_by != FoundBy::ManifestHistory);
         let is_settled = is_versioned && (is_named || !origins.has_open_code());
+        // The uploader chooses a new repository, so a commit there does not make up for the repository that could not be asked.
+        let unlisted = match located.candidates.first() {
+            Some(_) if repository == RepositoryStatus::Established => None,
+            Some(_) => history.unlisted.clone(),
+            None if previous.is_empty() => history.unlisted.clone().or_else(|| unlisted_repository(&artifact, &published)),
+            None => None,
+        };
         Ok(Self {
             status: status(&located, repository, previous.first(), history.releases.is_prerelease, is_own_commit),
-            obstacle: obstacle(&context, &artifact, &located).filter(|_| !is_settled),
+            obstacle: obstacle(&context, &artifact, &located).filter(|_| !is_settled).or(unlisted.map(|url| unlisted_host(&url))),
             has_looked_back: look_back == LookBack::Always || !previous.is_empty() || !origins.open.is_empty(),
             depth: (!is_final).then_some(history.depth),
             context,
             artifact,
             history,
             published,
+            structure,
             located,
             commit_files: Arc::new(commit_files),
             previous: previous.into(),
@@ -303,6 +315,14 @@ fn status(
         may_be_unversioned: is_usually_unversioned && commit != previous.map(|release| &release.commit),
         is_believable: is_own_commit && (is_versioned || is_usually_unversioned || predecessor.is_none() || has_manifest),
     }
+}
+
+/// Says that the repository at `url` was not asked, and how to allow its host.
+fn unlisted_host(url: &str) -> String {
+    let host = url.split('/').nth(2).unwrap_or(url);
+    format!(
+        "unlisted-host: {url} is not on a known git host: to allow it, pass `--git-forge {host}`, or list it in a node's `source.git_forges`"
+    )
 }
 
 /// Describes the local setting, such as a missing or outdated mirror, that may have kept the search from finding a better commit.

@@ -28,8 +28,8 @@ pub use crate::error::ListError;
 use crate::git::Wanted;
 use crate::release::{ChoiceError, Release};
 use crate::source::{Candidate, ResolveError};
-pub(crate) use artifact::ListedFile;
 pub use artifact::{Artifact, contents_of, read_contents};
+pub(crate) use artifact::{ListedFile, contents_with_structure};
 
 /// The cache policy for reading a registry page again. It accepts a copy that is up to an hour old, so that an inspection reuses the page
 /// that [`Registry::list`] has just fetched.

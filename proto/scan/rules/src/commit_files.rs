@@ -67,6 +67,8 @@ pub struct CommitListing {
 pub struct CommitFiles {
     /// For each object ID, the names of the files that have this content.
     blobs: HashMap<String, Vec<String>>,
+    /// The object ID and the file name of each symbolic link.
+    links: HashSet<(String, String)>,
     /// The paths of all files except inert data, by file name without extensions.
     by_stem: HashMap<String, Vec<String>>,
     /// The package's directory with a trailing slash, or empty for the repository's root.
@@ -243,6 +245,11 @@ impl CommitFiles {
         self.in_place.contains(&member.path)
     }
 
+    /// Returns whether the commit has a symbolic link with the name and the target of `member`.
+    pub(crate) fn has_link(&self, member: &PackageFile) -> bool {
+        member.blobs.iter().any(|blob| self.links.contains(&(blob.clone(), file_name(&member.path).to_owned())))
+    }
+
     /// Returns whether the commit contains the content of `member`, but only at other paths.
     pub(crate) fn has_only_elsewhere(&self, member: &PackageFile) -> bool {
         self.has_content(member) && !self.has_in_place(member)
@@ -304,6 +311,9 @@ impl CommitFiles {
     fn add(&mut self, entries: &[Entry]) {
         for entry in entries {
             self.blobs.entry(entry.id.clone()).or_default().push(file_name(&entry.path).to_owned());
+            if entry.kind == EntryKind::Link {
+                self.links.insert((entry.id.clone(), file_name(&entry.path).to_owned()));
+            }
             self.compiles |= is_compilable(&entry.path);
             if !is_inert(&entry.path, b"") {
                 self.by_stem.entry(stem(&entry.path).to_owned()).or_default().push(entry.path.clone());

@@ -7,7 +7,7 @@ pub(crate) mod vocabulary;
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::fmt::Debug;
 
-use quorate_normalize::{ArchiveMember, Limits};
+use quorate_normalize::{ArchiveMember, Limits, Structure, members_with_structure};
 use quorate_proto::Digest;
 use quorate_proto::account::Effect;
 use quorate_proto::comparison::Executable;
@@ -36,6 +36,18 @@ pub trait PackagingRules: Sync {
     ///
     /// Such an artifact is treated as a package with a single file.
     fn single(&self, _file: &str) -> Option<&'static str> {
+        None
+    }
+
+    /// Returns whether installers unpack the package, so that names which differ only in case can collide.
+    fn is_unpacked(&self) -> bool {
+        true
+    }
+
+    /// Returns the repository that the manifest `member` names as the package's source, if it is not on a well-known git host.
+    ///
+    /// A home page does not count, because its URL looks like that of a repository too.
+    fn self_hosted_source(&self, _member: &PackageFile) -> Option<String> {
         None
     }
 
@@ -138,6 +150,11 @@ pub trait Declarations: Debug + Send + Sync {
     /// Returns whether the manifests have this very field, and not only a placeholder that packaging tools replace.
     fn declares_verbatim(&self, field: &Field) -> bool {
         self.declares(field) == Declared::Yes
+    }
+
+    /// Returns the keys that `manifest` adds or changes, and that are neither fields nor known to be harmless.
+    fn unknown_settings(&self, _manifest: &PackageFile) -> BTreeSet<String> {
+        BTreeSet::new()
     }
 
     /// Returns the keys of the settings that `manifest`, a file of `published`, adds, changes or removes.
@@ -247,7 +264,12 @@ impl Contents {
     /// If the archive cannot be read completely, the whole archive is added as one more code file, so that the unread part counts as
     /// unexplained.
     pub fn of(bytes: &[u8], file: &str, version: &str, packaging: &dyn PackagingRules) -> Self {
-        let mut read = quorate_normalize::members(bytes, file, &Limits::default(), HELD_BYTES_MAX).unwrap_or_default();
+        Self::with_structure(bytes, file, version, packaging).0
+    }
+
+    /// Works like [`Self::of`], and also returns the structure of the archive.
+    pub fn with_structure(bytes: &[u8], file: &str, version: &str, packaging: &dyn PackagingRules) -> (Self, Structure) {
+        let (mut read, structure) = members_with_structure(bytes, file, &Limits::default(), HELD_BYTES_MAX).unwrap_or_default();
         if !read.is_complete {
             let (name, content) = packaging.single(file).map_or((file, None), |path| (path, Some(bytes.into())));
             read.all.push(ArchiveMember { name: name.to_owned(), digest: Digest::of(bytes), executable: Executable::Code, content });
@@ -277,7 +299,7 @@ impl Contents {
             }
         }
         mark_run_documents(&mut members);
-        Self { file: file.to_owned(), version: version.to_owned(), has_top_folder, members }
+        (Self { file: file.to_owned(), version: version.to_owned(), has_top_folder, members }, structure)
     }
 
     /// Returns the fields of all manifests in the package.

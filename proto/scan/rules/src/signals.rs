@@ -7,15 +7,18 @@
 //! - A *trust downgrade* holds the release at any age, until a reviewer approves it or a commit that explains it is pushed. It is a change
 //!   that a stolen registry token is enough to make, such as a new install script that the commit lacks.
 //!
-//! [`detect`] is the only source of risk signals, for every ecosystem. The judge asks for the signals only if it has no finding against the
+//! [`detect`] and [`proofs`] are the only sources of risk signals, for every ecosystem. The judge asks for the signals only if it has no finding against the
 //! release. Signed results call a signal a "departure". The rules are specified in `docs/spec/track-record.md`.
 
 pub mod action;
 pub mod commits;
 pub mod go;
 pub mod package;
+pub mod proofs;
 pub mod settled;
 pub mod subject;
+
+use std::cmp::Reverse;
 
 use quorate_proto::track_record::{Departure, DepartureKind, TrackRecord, Weight};
 
@@ -31,6 +34,10 @@ use package::{PackageHistory, Upload};
 pub enum Observations<'a> {
     /// A package that has no earlier release.
     FirstRelease,
+    /// A package with code that no commit explains. Its registry lists no earlier release, but its repository has tags of lower versions.
+    ///
+    /// This is a trust downgrade, because a mirror may list only some versions, and an attacker may have deleted the others.
+    AfterTaggedReleases,
     /// A package of PyPI, npm, cargo or Maven, with its earlier releases.
     Package(Upload<'a>, &'a PackageHistory),
     /// A package that is too large to inspect, although an earlier release was small enough.
@@ -42,6 +49,8 @@ pub enum Observations<'a> {
         /// The size limit that the package exceeds.
         limit_bytes: u64,
     },
+    /// A package whose git host confirms that its repository is missing or private.
+    GoneRepository,
     /// A version of a Go module.
     GoModule(&'a GoModule),
     /// A release of a GitHub Action.
@@ -54,6 +63,8 @@ pub enum Observations<'a> {
 pub fn detect(observations: Observations<'_>) -> TrackRecord {
     match observations {
         Observations::FirstRelease => TrackRecord::of(None, vec![Departure::new(Weight::Notable, DepartureKind::FirstRelease)]),
+        Observations::AfterTaggedReleases => TrackRecord::of(None, vec![Departure::new(Weight::Downgraded, DepartureKind::NoCommit)]),
+        Observations::GoneRepository => TrackRecord::of(None, vec![Departure::new(Weight::Notable, DepartureKind::HistoryNotRead)]),
         Observations::Package(upload, history) => package::detect(upload, history),
         Observations::Oversized { since, limit_bytes } => {
             let signal = Departure::new(Weight::Downgraded, DepartureKind::NotRebuilt).about(&format!("over {} MiB", limit_bytes >> 20));
@@ -67,4 +78,13 @@ pub fn detect(observations: Observations<'_>) -> TrackRecord {
             record
         }
     }
+}
+
+/// Adds `further` signals to a record. Of two signals about the same thing, the more severe one stays.
+pub fn merged(mut record: TrackRecord, further: Vec<Departure>) -> TrackRecord {
+    let mut all = [record.departures, further].concat();
+    all.sort_by_cached_key(|one| (one.kind, one.subject.clone(), Reverse(one.weight)));
+    all.dedup_by(|one, other| (one.kind, &one.subject) == (other.kind, &other.subject));
+    record.departures = TrackRecord::of(None, all).departures;
+    record
 }

@@ -20,6 +20,7 @@ use memchr::memmem;
 
 use crate::contents::file_kinds::{extension, file_name, is_compiled};
 pub use bundles::{has_new_code, is_same_bundle};
+pub(crate) use versions::has_only_constants;
 pub use versions::{VersionChange, differs_only_in_version, is_version_file};
 
 /// The limits for a file from which facts are read.

@@ -150,6 +150,11 @@ async fn needs_no_history(
     if !(own.source.reference.is_some() || own.is_one_folder()) || differs_from_commit(evidence, origins) {
         return Ok(false);
     }
-    let Some(previous) = history.previous_with_tag(own).await? else { return Ok(false) };
-    Ok(!may_be_downgraded(evidence, &contents_of(&previous).await?))
+    let earlier = history.previous_with_tag(own).await?;
+    for release in &earlier {
+        if may_be_downgraded(evidence, &contents_of(release).await?) {
+            return Ok(false);
+        }
+    }
+    Ok(!earlier.is_empty())
 }

@@ -16,6 +16,7 @@ use std::time::SystemTime;
 
 use quorate_proto::Timestamp;
 use quorate_proto::version::list_order;
+use quorate_rules::contents::Contents;
 use quorate_rules::judge::source_status::{CommitMatch, RepositoryStatus};
 use quorate_rules::origins::commit_files::CommitFiles;
 use quorate_rules::releases::baseline::Baseline;
@@ -30,6 +31,7 @@ use crate::comparison::contents_of;
 use crate::definition::Field;
 use crate::error::{InspectError, answered};
 use crate::git::PublishedMember;
+use crate::git::address::repository;
 use crate::git::hints::SearchHints;
 use crate::git::{Upstream, Wanted};
 use crate::memory::PreviousRelease;
@@ -42,7 +44,7 @@ use moves::Lead;
 const PREDECESSORS: usize = 3;
 
 /// Another release of the package, as the registry lists it.
-type Listing = OtherRelease<Box<dyn ListedFile>>;
+pub(super) type Listing = OtherRelease<Box<dyn ListedFile>>;
 
 /// The releases of a package that came before the release being checked. Each is downloaded only when it is first needed.
 pub(super) struct ReleaseHistory {
@@ -59,6 +61,8 @@ pub(super) struct ReleaseHistory {
     ///
     /// A link is weak evidence of a move, because an attacker could have taken over any linked repository.
     pub(super) is_only_linked: bool,
+    /// The repository that the package's older releases name, if they name none on a git host that the user has allowed.
+    pub(super) unlisted: Option<String>,
     /// The previous releases, nearest first. Set by the first search for them.
     previous: OnceCell<Walk>,
     /// The result of searching for only the nearest previous release, which is cheaper than filling `previous`.
@@ -109,6 +113,7 @@ impl ReleaseHistory {
             remembered,
             established: Vec::new(),
             is_only_linked: false,
+            unlisted: None,
             previous: OnceCell::new(),
             nearest: OnceCell::new(),
             files: OnceCell::new(),
@@ -304,9 +309,13 @@ impl ReleaseHistory {
     async fn establish(&mut self) -> Result<Vec<String>, InspectError> {
         let mut established: Vec<String> = self.remembered.iter().map(|known| known.repository.clone()).collect();
         let mut foremost = established.clone();
+        let mut unlisted = None;
         for founder in self.founders() {
             let is_young = founder.published_at.zip(self.at()).is_some_and(|(own, at)| at < own.plus(ESTABLISHED));
             let Some(founder) = self.download(founder).await? else { continue };
+            if established.is_empty() && unlisted.is_none() && founder.registry.repositories().is_empty() {
+                unlisted = unlisted_repository(&founder, &contents_of(&founder).await?);
+            }
             foremost.extend(founder.registry.repositories().first().cloned());
             for address in founder.registry.repositories() {
                 if !has(&established, address) {
@@ -320,6 +329,7 @@ impl ReleaseHistory {
             }
         }
         established.sort_by_key(|address| self.named().iter().position(|named| named.eq_ignore_ascii_case(address)).unwrap_or(usize::MAX));
+        self.unlisted = unlisted.filter(|_| established.is_empty());
         self.established = established;
         Ok(foremost)
     }
@@ -401,6 +411,11 @@ pub(super) fn previous_release(
         tie: commit_match,
         baseline,
     }
+}
+
+/// Returns the repository that a package names as its source, if the user has not allowed its git host.
+pub(super) fn unlisted_repository(artifact: &Artifact, published: &Contents) -> Option<String> {
+    published.members.iter().filter_map(|file| artifact.packaging.self_hosted_source(file)).find(|url| repository(url).is_none())
 }
 
 /// Returns the parts of a version that make up its major version: `["2"]` for 2.1.0, and `["0", "3"]` for 0.3.1.

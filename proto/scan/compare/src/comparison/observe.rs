@@ -19,7 +19,7 @@ use quorate_rules::signals::package::{
     Backing, CONSTANT_MIN, CommitHistory, DependencyFacts, EarlierReleases, NewRepository, PackageHistory, Reference, Upload,
 };
 use quorate_rules::signals::source_changes::SourceChanges;
-use quorate_rules::signals::{Observations, detect};
+use quorate_rules::signals::{Observations, detect, merged, proofs};
 
 use super::SourceComparison;
 use super::depth::Depth;
@@ -85,10 +85,53 @@ impl SourceComparison {
     /// Finds the risk signals that need no rebuild.
     pub(crate) async fn signals(&self) -> Result<RiskSignals, InspectError> {
         if self.depth.is_none() {
-            return Ok(RiskSignals { record: TrackRecord::default(), is_off_branch: false, previous_upload: None });
+            return Ok(RiskSignals { record: TrackRecord::of(None, self.missing_proofs()), is_off_branch: false, previous_upload: None });
         }
         let files = Files { origins: &self.origins, rebuilt: None, is_verified: false };
         Box::pin(self.observe(files)).await?.signals().await
+    }
+
+    fn missing_proofs(&self) -> Vec<Departure> {
+        self.with_evidence(None, |evidence| proofs::missing(evidence, &self.structure))
+    }
+
+    /// Returns the signals that do not come from a comparison with an earlier release. `has_previous` says whether one has a commit.
+    async fn signals_of_its_own(&self, has_previous: bool) -> Result<Vec<Departure>, InspectError> {
+        let mut found = self.missing_proofs();
+        if self.located.names_unread_repository() {
+            found.extend(detect(Observations::GoneRepository).departures);
+        }
+        let lacks_commit = self.versioned_commit().is_none() && !self.located.is_unread() && self.origins.has_open_code();
+        if lacks_commit && !has_previous && Box::pin(self.history.has_only_lower_tags()).await? {
+            found.extend(detect(Observations::AfterTaggedReleases).departures);
+        }
+        Ok(found)
+    }
+
+    /// Returns the signals against the version that the project had pinned, if that is older than the `previous` release.
+    ///
+    /// An attacker may have uploaded the releases in between, to make a change look usual.
+    async fn signals_since_pin(&self, files: Files<'_>, previous: &str) -> Result<Vec<Departure>, InspectError> {
+        let Some(pinned) = self.history.pinned_before(previous) else { return Ok(Vec::new()) };
+        let mut package = Package::of(self, files);
+        let base = Box::pin(self.history.with_commit(pinned)).await?;
+        let earlier = if base.is_empty() {
+            let Some(upload) = Box::pin(self.history.upload(pinned)).await? else { return Ok(Vec::new()) };
+            let previous = Reference::without_commit(upload.baseline);
+            EarlierReleases::WithoutCommits { version: upload.version, previous, founders: Vec::new(), has_lost_commit: false }
+        } else {
+            if self.history.depth == Depth::AllSignals {
+                Box::pin(package.read_commits(&base)).await?;
+            }
+            let previous = Box::pin(package.reference(&base)).await?;
+            let source = package.source_facts(&base, &previous).await?;
+            EarlierReleases::WithCommits { version: base[0].version.clone(), previous, older: None, source }
+        };
+        let history = Box::pin(package.history(earlier, None)).await?;
+        let mut found = package.with_upload(|upload| detect(Observations::Package(upload, &history))).departures;
+        // Files come and go over many releases. The comparison with the previous release reports the removed ones.
+        found.retain(|signal| signal.kind != DepartureKind::RemovedMember);
+        Ok(found)
     }
 
     /// Collects the facts for the risk signals.
@@ -107,13 +150,7 @@ impl SourceComparison {
         } else {
             Box::pin(package.releases_with_commits(&previous)).await?
         };
-        let registry = &self.artifact.release.registry;
-        let history = PackageHistory {
-            dependencies: Box::pin(package.dependencies(&earlier)).await?,
-            earlier,
-            uploaded_at: registry.published_at.unwrap_or(registry.observed_at),
-            new_repository: self.new_repository(previous.first()),
-        };
+        let history = Box::pin(package.history(earlier, self.new_repository(previous.first()))).await?;
         Ok(Observed { package, history: Some(history) })
     }
 
@@ -166,6 +203,14 @@ impl Observed<'_> {
             Some(history) => package.with_upload(|upload| detect(Observations::Package(upload, history))),
             None => detect(Observations::FirstRelease),
         };
+        let comparison = package.comparison;
+        if !package.files.is_verified {
+            let has_previous = history.as_ref().is_some_and(|history| matches!(history.earlier, EarlierReleases::WithCommits { .. }));
+            record = merged(record, Box::pin(comparison.signals_of_its_own(has_previous)).await?);
+        }
+        if let Some(previous) = record.since.clone() {
+            record = merged(record, Box::pin(comparison.signals_since_pin(package.files, &previous)).await?);
+        }
         for signal in &mut record.departures {
             Box::pin(package.name_commit(signal, history.as_ref())).await?;
         }
@@ -249,13 +294,25 @@ impl<'a> Package<'a> {
         Ok(descent)
     }
 
+    async fn history(&self, earlier: EarlierReleases, new_repository: Option<NewRepository>) -> Result<PackageHistory, InspectError> {
+        let registry = &self.comparison.artifact.release.registry;
+        let dependencies = Box::pin(self.dependencies(&earlier)).await?;
+        Ok(PackageHistory { earlier, uploaded_at: registry.published_at.unwrap_or(registry.observed_at), dependencies, new_repository })
+    }
+
     async fn releases_with_commits(&self, releases: &[PreviousRelease]) -> Result<EarlierReleases, InspectError> {
-        let comparison = self.comparison;
         let nearest = &releases[0];
         let previous = self.reference(releases).await?;
-        let has_changed_code = self.with_upload(|upload| upload.has_changed_code(&previous));
+        let source = self.source_facts(releases, &previous).await?;
+        let older = if self.has_unchecked_code() { Box::pin(self.older_reference(nearest)).await? } else { None };
+        Ok(EarlierReleases::WithCommits { version: nearest.version.clone(), previous, older, source })
+    }
+
+    async fn source_facts(&self, releases: &[PreviousRelease], previous: &Reference) -> Result<SourceFacts, InspectError> {
+        let comparison = self.comparison;
+        let has_changed_code = self.with_upload(|upload| upload.has_changed_code(previous));
         let is_tagged = comparison.located.candidates.iter().any(|own| own.source.reference.is_some());
-        let source = SourceFacts {
+        Ok(SourceFacts {
             source_status: comparison.status,
             prereleases: comparison.history.prereleases(),
             is_rollback: comparison.is_rollback,
@@ -265,9 +322,7 @@ impl<'a> Package<'a> {
                 provenance: has_changed_code && self.has_lost_provenance().await?,
             },
             is_control_exact: false,
-        };
-        let older = if self.has_unchecked_code() { Box::pin(self.older_reference(nearest)).await? } else { None };
-        Ok(EarlierReleases::WithCommits { version: nearest.version.clone(), previous, older, source })
+        })
     }
 
     /// Fetches much older releases to compare with, or returns `None` if there are none.

@@ -7,11 +7,12 @@ use quorate_registries::cache::Cache;
 
 use super::batch::ExpectedRelease;
 use super::blobs::Blobs;
+use super::tags::{self, TagName};
 use super::target::{self, Target};
-use super::{ChangedFile, GitAccess, VersionRule};
+use super::{ChangedFile, GitAccess, VersionRule, Wanted};
 use crate::notes::{Note, now};
 use crate::repository::history::OWN;
-use crate::repository::{Entry, EntryKind, GitError, Repository};
+use crate::repository::{Entry, EntryKind, GitError, Repository, Tag};
 use crate::source::{ResolveError, miss};
 
 /// Maximum size of a file that is read for comparison or text search.
@@ -84,6 +85,17 @@ impl GitAccess {
     ) -> Result<bool, ResolveError> {
         let target = self.locate(address, published_at, cache).await?;
         Ok(!target.tags(&release.names, &release.version, release.rule).await?.is_empty())
+    }
+
+    /// Returns the versions of the `wanted` package for which the repository at `address` lists a tag. Fetches nothing but the list.
+    pub(crate) async fn tagged_versions(&self, address: &str, wanted: &Wanted<'_>, cache: &Cache) -> Result<Vec<String>, ResolveError> {
+        let all = self.locate(address, wanted.published_at, cache).await?.usable_tags().await?;
+        let version_of = |tag: &Tag| {
+            let version = TagName::parse(&tag.name)?.version;
+            let is_own = !tags::matching(std::iter::once(tag.name.as_str()), &wanted.names, version, wanted.versions).is_empty();
+            is_own.then(|| version.to_owned())
+        };
+        Ok(all.iter().filter_map(version_of).collect())
     }
 
     /// Opens a repository in order to compare the files of two `commits`. The history is not fetched if both commits came with their tags.

@@ -100,9 +100,17 @@ impl Inspector {
             let Some(others) = OtherReleases::of(self, inspection).await? else { return Ok(None) };
             let published = others.own_contents().await?;
             let release = CheckedRelease { published: &published, checks: query.checks, signals: query.signals };
-            let unchecked_since = unchecked_since(&others, release, query).await?;
 
             let base = others.first_available(query.base.into_iter().chain(others.previous_versions().take(WALK_MAX))).await?;
+            // The uploader chooses the releases in between, so only code that the project has pinned can be older than its release.
+            let is_pinned_code = |base: &Contents| {
+                query.base == Some(base.version.as_str()) && release.has_no_unchecked_change_since(&EarlierFiles::of(base))
+            };
+            let unchecked_since = if query.base.is_none() || base.as_ref().is_some_and(is_pinned_code) {
+                unchecked_since(&others, release, query).await?
+            } else {
+                others.own_upload_time()
+            };
             let older =
                 older_release(&others, query).filter(|older| base.as_ref().is_some_and(|base| others.precedes(older, &base.version)));
             let older = others.first_available(older.into_iter()).await?;

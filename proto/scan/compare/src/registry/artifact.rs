@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
+use quorate_normalize::Structure;
 use quorate_proto::{FileName, Purl};
 use quorate_registries::attestation::Attestation;
 use quorate_registries::private::is_hidden_from;
@@ -153,10 +154,16 @@ impl<R: PackageRegistry> ListedFile for NotDownloaded<R> {
 
 /// Lists the files of a published package, and adds the metadata that only the registry's entry for the package has.
 pub async fn contents_of(artifact: &Artifact) -> Result<Contents, InspectError> {
+    Ok(contents_with_structure(artifact).await?.0)
+}
+
+/// Works like [`contents_of`], and also returns the structure of the package's archive.
+pub(crate) async fn contents_with_structure(artifact: &Artifact) -> Result<(Contents, Structure), InspectError> {
     let release = &artifact.release;
-    let contents = read_contents(&release.path, &release.file, release.package.version().unwrap_or_default(), artifact.packaging).await?;
+    let (contents, structure) =
+        read(&release.path, &release.file, release.package.version().unwrap_or_default(), artifact.packaging).await?;
     let entry = artifact.registry.entry_fields(&contents).await.map_err(InspectError::list(&release.package))?;
-    Ok(contents.with_entry(&entry))
+    Ok((contents.with_entry(&entry), structure))
 }
 
 /// Lists the files of the package at `path`.
@@ -166,9 +173,19 @@ pub async fn read_contents(
     version: &str,
     packaging: &'static dyn PackagingRules,
 ) -> Result<Contents, InspectError> {
+    Ok(read(path, file, version, packaging).await?.0)
+}
+
+async fn read(
+    path: &Path,
+    file: &FileName,
+    version: &str,
+    packaging: &'static dyn PackagingRules,
+) -> Result<(Contents, Structure), InspectError> {
     let path = path.to_owned();
     let file = file.clone();
     let version = version.to_owned();
-    let read = tokio::task::spawn_blocking(move || Ok(Contents::of(&std::fs::read(path)?, file.as_str(), &version, packaging))).await;
+    let read =
+        tokio::task::spawn_blocking(move || Ok(Contents::with_structure(&std::fs::read(path)?, file.as_str(), &version, packaging))).await;
     read.map_err(std::io::Error::other).flatten().map_err(InspectError::disk("listing the files of a package"))
 }

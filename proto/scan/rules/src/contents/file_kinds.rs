@@ -271,6 +271,12 @@ pub(crate) fn installed_path(path: &str) -> &str {
     moved.map_or(path, |(_, inside)| inside)
 }
 
+/// Returns whether a file has a name under which builds state the version. Any other module could be disabled by replacing it with constants.
+pub(crate) fn is_named_for_the_version(path: &str) -> bool {
+    let name = stem(path).to_ascii_lowercase().replace(['_', '-'], "");
+    matches!(name.as_str(), "about" | "packageversion" | "pkgversion" | "version" | "versioninfo")
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -3,12 +3,27 @@
 use url::Url;
 
 /// The public git hosts whose repository paths are always `owner/name`.
-const FLAT_FORGES: [&str; 3] = ["github.com", "codeberg.org", "bitbucket.org"];
+const FLAT_FORGES: [&str; 5] = ["github.com", "codeberg.org", "bitbucket.org", "gitee.com", "opendev.org"];
 
 /// The public git hosts that run GitLab, where groups can have subgroups.
 ///
 /// Full host names are listed, because anybody can own a host name that starts with `gitlab.`.
-const GITLABS: [&str; 5] = ["gitlab.com", "gitlab.gnome.org", "gitlab.freedesktop.org", "salsa.debian.org", "invent.kde.org"];
+const GITLABS: [&str; 11] = [
+    "gitlab.com",
+    "gitlab.gnome.org",
+    "gitlab.freedesktop.org",
+    "salsa.debian.org",
+    "invent.kde.org",
+    "framagit.org",
+    "gitlab.cern.ch",
+    "gitlab.inria.fr",
+    "gitlab.kitware.com",
+    "gitlab.redox-os.org",
+    "gitlab.torproject.org",
+];
+
+/// The hosts whose project pages cannot be cloned with git. Most of them serve Mercurial, Subversion or Bazaar.
+const NOT_GIT: [&str; 5] = ["code.google.com", "foss.heptapod.net", "launchpad.net", "sourceforge.net", "svn.apache.org"];
 
 /// The names of a repository's web pages. They show where the repository's path ends if the URL has neither `/-/` nor `.git`.
 const PAGES: &str = "activity archive badges blame blob branches commit commits compare issues merge_requests milestones pipelines \
@@ -68,6 +83,15 @@ pub fn public_repository(url: &str) -> Option<String> {
         RepositoryUrl::Public(repository) => Some(repository),
         RepositoryUrl::SelfHosted { .. } => None,
     }
+}
+
+/// Returns the repository that `url` points into, if its host is not a well-known one but may serve git.
+pub fn self_hosted_repository(url: &str) -> Option<String> {
+    let RepositoryUrl::SelfHosted { url, path } = RepositoryUrl::parse(url)? else { return None };
+    let host = url.host_str()?;
+    let is_other = NOT_GIT.iter().any(|other| format!(".{host}").ends_with(&format!(".{other}")));
+    let port = url.port().filter(|_| url.scheme().starts_with("http")).map(|port| format!(":{port}")).unwrap_or_default();
+    (!is_other).then(|| format!("https://{host}{port}/{path}"))
 }
 
 /// Returns the URL of the git host's page that compares the commits `from` and `to`.

@@ -1,13 +1,9 @@
 //! Recognises the files in which a build states the release's version. SPEC account: Parsed facts.
 
 use super::Evidence;
-use crate::contents::file_kinds::stem;
+use crate::contents::file_kinds::is_named_for_the_version;
 use crate::contents::{PackageFile, Role};
 use crate::syntax::{self, VersionChange};
-
-/// The names of version files, without extensions, underscores and hyphens. Any other module could be disabled by replacing it with
-/// constants.
-const NAMES: [&str; 5] = ["about", "packageversion", "pkgversion", "version", "versioninfo"];
 
 impl Evidence<'_> {
     /// Returns whether a parser shows that `file` adds nothing to the source but the release's version, or the ID of its `commit`.
@@ -21,7 +17,6 @@ impl Evidence<'_> {
         if committed.is_some_and(|committed| syntax::differs_only_in_version(&file.path, committed, file.content(), change)) {
             return true;
         }
-        let name = stem(&file.path).to_ascii_lowercase().replace(['_', '-'], "");
-        NAMES.contains(&name.as_str()) && syntax::is_version_file(&file.path, file.content(), version, commit)
+        is_named_for_the_version(&file.path) && syntax::is_version_file(&file.path, file.content(), version, commit)
     }
 }

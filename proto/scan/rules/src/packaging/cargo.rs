@@ -2,6 +2,7 @@
 
 mod features;
 pub mod index;
+mod other_keys;
 
 use std::collections::BTreeSet;
 
@@ -12,6 +13,8 @@ use toml::{Table, Value};
 use super::{Settings, differing_keys};
 use crate::contents::file_kinds::{extension, file_name, is_resource};
 use crate::contents::{Contents, Declarations, Declared, Field, Loading, Manifests, PackageFile, PackagingRules, Role};
+use crate::git::url::self_hosted_repository;
+use other_keys::OtherKeys;
 
 pub(super) const MANIFEST: &str = "Cargo.toml";
 const BUILD_SCRIPT: &str = "build.rs";
@@ -29,6 +32,7 @@ pub struct CargoPackaging;
 struct Committed {
     fields: BTreeSet<Field>,
     settings: Settings,
+    other_keys: OtherKeys,
 }
 
 impl PackagingRules for CargoPackaging {
@@ -54,6 +58,10 @@ impl PackagingRules for CargoPackaging {
             _ if is_resource(&member.path) => Loading::Never,
             _ => Loading::Unknown,
         }
+    }
+
+    fn self_hosted_source(&self, member: &PackageFile) -> Option<String> {
+        self_hosted_repository(package(&published_manifest(member)?)?.get("repository")?.as_str()?)
     }
 
     fn is_foreign_source(&self, path: &str) -> bool {
@@ -87,7 +95,11 @@ impl PackagingRules for CargoPackaging {
         let above = source.above.iter().filter_map(|text| parsed(text).remove("workspace"));
         let workspaces: Vec<_> = manifest.get("workspace").cloned().into_iter().chain(above).collect();
         let fields = fields(&manifest, &workspaces);
-        Some(Box::new(Committed { settings: settings(&manifest, &fields), fields: fields.into_iter().collect() }))
+        Some(Box::new(Committed {
+            settings: settings(&manifest, &fields),
+            fields: fields.into_iter().collect(),
+            other_keys: OtherKeys::of(&manifest),
+        }))
     }
 
     fn entry_repeats_manifest(&self) -> bool {
@@ -104,6 +116,10 @@ impl Declarations for Committed {
         if self.fields.contains(field) { Declared::Yes } else { Declared::No }
     }
 
+    fn unknown_settings(&self, manifest: &PackageFile) -> BTreeSet<String> {
+        published_manifest(manifest).map(|published| OtherKeys::of(&published).beyond(&self.other_keys)).unwrap_or_default()
+    }
+
     fn differing_settings(&self, published: &Contents, manifest: &PackageFile) -> BTreeSet<String> {
         if manifest.path != MANIFEST {
             return BTreeSet::new();
@@ -111,8 +127,13 @@ impl Declarations for Committed {
         let has_build_script = published.members.iter().any(|file| file.path == BUILD_SCRIPT);
         let mut keys = differing_keys(&published_settings(manifest), &self.settings);
         keys.retain(|key| has_build_script || key != NO_BUILD_SCRIPT);
-        keys
+        &keys | &self.unknown_settings(manifest)
     }
+}
+
+/// Returns the table `[package]`, or `[project]`, its old name.
+fn package(manifest: &Table) -> Option<&Value> {
+    manifest.get("package").or(manifest.get("project"))
 }
 
 fn parsed(text: &str) -> Table {
@@ -132,7 +153,7 @@ pub(super) fn published_settings(file: &PackageFile) -> Settings {
 
 /// Returns the settings that determine which code is compiled: the manifest's `fields`, and whether it switches the build script off.
 fn settings(manifest: &Table, fields: &[Field]) -> Settings {
-    let build = manifest.get("package").and_then(|package| package.get("build")?.as_bool());
+    let build = package(manifest).and_then(|package| package.get("build")?.as_bool());
     let keys = fields.iter().map(|field| format!("{} = {}", field.name, field.value));
     keys.chain((build == Some(false)).then(|| NO_BUILD_SCRIPT.to_owned())).map(|key| (key, String::new())).collect()
 }
@@ -161,7 +182,7 @@ fn fields(manifest: &Table, workspaces: &[Value]) -> Vec<Field> {
         fields.extend(texts(Some(enabled)).map(|other| Field::new(Effect::EntryPoint, &format!("features.{name}"), other)));
     }
     let path = |effect, table: &str, key: &str, usual: &str| {
-        let path = manifest.get(table)?.get(key)?.as_str()?.trim_start_matches("./");
+        let path = if table == "package" { package(manifest) } else { manifest.get(table) }?.get(key)?.as_str()?.trim_start_matches("./");
         (path != usual).then(|| Field::new(effect, &format!("{table}.{key}"), path))
     };
     let paths = [path(Effect::InstallScript, "package", "build", BUILD_SCRIPT), path(Effect::EntryPoint, "lib", "path", "src/lib.rs")];
@@ -172,7 +193,7 @@ fn fields(manifest: &Table, workspaces: &[Value]) -> Vec<Field> {
 
 /// Returns the `[[bin]]` targets that cargo would not discover automatically. A path that cargo would infer is recorded as empty.
 fn programs(manifest: &Table) -> impl Iterator<Item = Field> {
-    let package = manifest.get("package").and_then(|package| package.get("name")?.as_str());
+    let package = package(manifest).and_then(|package| package.get("name")?.as_str());
     manifest.get("bin").and_then(Value::as_array).into_iter().flatten().filter_map(move |program| {
         let name = program.get("name").and_then(Value::as_str).unwrap_or_default();
         let path = program.get("path").and_then(Value::as_str).unwrap_or_default().replace('\\', "/");

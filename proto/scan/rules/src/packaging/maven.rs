@@ -14,6 +14,7 @@ use quorate_proto::result::Assist;
 use crate::contents::file_kinds::{extension, file_name, is_inert, is_leftover};
 use crate::contents::{Contents, Declarations, Declared, Field, Loading, Manifests, PackageFile, PackagingRules, REGISTRY_ENTRY, Role};
 use crate::difference_weight::DifferenceWeight;
+use crate::git::url::self_hosted_repository;
 use class::Class;
 use pom::{GRADLE, POM, Pom, may_be};
 
@@ -51,6 +52,15 @@ struct Committed {
 }
 
 impl PackagingRules for MavenPackaging {
+    fn is_unpacked(&self) -> bool {
+        false
+    }
+
+    fn self_hosted_source(&self, member: &PackageFile) -> Option<String> {
+        let pom = (file_name(&member.path) == POM).then(|| Pom::parse(member.content()))??;
+        pom.addresses.iter().find_map(|address| self_hosted_repository(address.strip_prefix("scm:git:")?))
+    }
+
     fn has_top_folder(&self, _: &str) -> bool {
         false
     }

@@ -11,6 +11,7 @@ use serde_json::{Map, Value, json};
 use crate::contents::file_kinds::{extension, file_name, is_resource, names_a_platform};
 use crate::contents::{Contents, Declarations, Declared, Field, Loading, Manifests, PackageFile, PackagingRules, Role};
 use crate::git::url::public_repository;
+use crate::git::url::self_hosted_repository;
 use settings::CommittedSettings;
 
 pub(crate) const MANIFEST: &str = "package.json";
@@ -42,6 +43,13 @@ struct Committed {
 }
 
 impl PackagingRules for NpmPackaging {
+    fn self_hosted_source(&self, member: &PackageFile) -> Option<String> {
+        let manifest = (member.path == MANIFEST).then(|| manifest(member.content()))?;
+        let repository = &manifest["repository"];
+        let is_git = repository["type"].as_str().is_none_or(|kind| kind.eq_ignore_ascii_case("git"));
+        repository_in(repository.as_str().or(repository["url"].as_str()).filter(|_| is_git)?, self_hosted_repository)
+    }
+
     fn loading(&self, file: &Contents, member: &PackageFile) -> Loading {
         let name = file_name(&member.path);
         // Some files are loaded without an import: npm runs `server.js` and links every file in `directories.bin`, and other tools look for

@@ -18,6 +18,7 @@ use quorate_proto::result::canonical_tool_name as normal_name;
 
 use crate::contents::file_kinds::{extension, file_name, installed_path, is_resource};
 use crate::contents::{Contents, Declarations, Field, Loading, Manifests, PackageFile, PackagingRules, Role, words};
+use crate::git::url::self_hosted_repository;
 use metadata::Metadata;
 
 /// The top-level directories of a source distribution that are normally not installed as Python packages.
@@ -56,6 +57,12 @@ impl PackagingRules for PythonPackaging {
         let [system, processor] =
             [system.trim_end_matches(char::is_numeric), rest.trim_start_matches(|c: char| c.is_numeric() || c == '_')];
         (platform != "any" || abi != "none").then(|| format!("{abi}-{system}-{processor}"))
+    }
+
+    fn self_hosted_source(&self, member: &PackageFile) -> Option<String> {
+        let metadata = matches!(file_name(&member.path), "METADATA" | "PKG-INFO").then(|| Metadata::of(member.content()))?;
+        let links = metadata.values("project-url").filter_map(|link| link.split_once(','));
+        links.filter(|(label, _)| is_source_label(label)).find_map(|(_, url)| self_hosted_repository(url.trim()))
     }
 
     fn leaves(&self, path: &str) -> bool {
@@ -128,6 +135,12 @@ impl PackagingRules for PythonPackaging {
     fn optional_dependencies(&self, manifest: &PackageFile) -> Vec<String> {
         extras::optional_dependencies(&Metadata::of(manifest.content())).into_iter().collect()
     }
+}
+
+/// Returns whether a `Project-URL` with this label leads to the source code.
+pub fn is_source_label(label: &str) -> bool {
+    let label: String = label.to_lowercase().chars().filter(char::is_ascii_alphanumeric).collect();
+    matches!(label.as_str(), "source" | "sourcecode" | "repository" | "code" | "github" | "gitlab" | "git" | "repo")
 }
 
 /// Returns the version specifiers with which a package first requires the project `name`, such as `>=1,<2`.

@@ -10,10 +10,10 @@ use serde::{Deserialize, Serialize};
 
 use super::habits::Habits;
 use crate::commit_files::CommitFiles;
-use crate::contents::file_kinds::{extension, file_name, is_compiled, is_machine_code, namespace_of};
+use crate::contents::file_kinds::{extension, file_name, is_compiled, is_machine_code, is_named_for_the_version, namespace_of};
 use crate::contents::vocabulary::words;
 use crate::contents::{Contents, Declared, Field, PackageFile, PackagingRules, REGISTRY_ENTRY, Role};
-use crate::syntax::only_lacks_comments;
+use crate::syntax::{has_only_constants, only_lacks_comments};
 
 /// The size of the largest text file for which a digest of its words is kept, in bytes.
 const SMALL_BYTES_MAX: usize = 4 << 10;
@@ -55,6 +55,9 @@ pub(crate) struct Known {
     /// Whether the file is the committed file with its comments removed.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) is_stripped: bool,
+    /// Whether the file is a generated version file that holds nothing but constants.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_version_file: bool,
     /// The SHA-256 of the words in a small generated text file. Versions, timestamps and hashes do not affect this digest.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) words: Option<Digest>,
@@ -76,6 +79,9 @@ impl Baseline {
                 unstamped: member.unstamped,
                 is_generated,
                 is_machine_code: is_machine_code(&member.path, member.content()),
+                is_version_file: is_generated
+                    && is_named_for_the_version(&member.path)
+                    && has_only_constants(&member.path, member.content()),
                 has_namesake: tree.has_namesake(&member.path),
                 words: is_generated.then(|| words_of_small_text(member)).flatten(),
             };

@@ -33,6 +33,7 @@ pub(crate) fn is_about(signal: &Departure, file: &PackageFile) -> bool {
         DepartureKind::InstallScript => has_subject(&field.name) || has_subject(&changed_script(&field.name)),
         DepartureKind::YoungDependency | DepartureKind::RegistryEntry => has_subject(&field.name),
         DepartureKind::UnexplainedMember => has_subject(&field_in(&field.name, &file.path)),
+        DepartureKind::UnknownSetting => true,
         // The script is in another package, so the reviewer reads the manifests that list the dependencies.
         DepartureKind::DependencyScript => field.effect == Effect::Dependency,
         _ => false,

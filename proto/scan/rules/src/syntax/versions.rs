@@ -52,6 +52,12 @@ pub fn is_version_file(path: &str, content: &[u8], version: &str, commit: Option
     !outline.has_other_code && !stated.is_empty() && outline.constants.iter().all(is_allowed)
 }
 
+/// Returns whether a file parses, and holds constants but no other code.
+pub(crate) fn has_only_constants(path: &str, content: &[u8]) -> bool {
+    let Some((language, text)) = program(path, content) else { return false };
+    with_stack_for(text.len(), || language.outline(&text)).is_some_and(|outline| !outline.has_other_code && !outline.constants.is_empty())
+}
+
 /// Returns whether two files parse and are the same program, apart from comments, whitespace and literals that state the version.
 ///
 /// If the earlier version is known, any string may change in which the later version replaces it. Otherwise only a top-level constant

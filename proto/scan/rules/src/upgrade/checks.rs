@@ -6,13 +6,16 @@ use quorate_proto::account::{Account, Change};
 use quorate_proto::comparison::{Difference, DifferenceClass};
 use quorate_proto::result::{DifferenceList, Outcome, Source, SourceKind};
 use quorate_proto::source_comparison::{CodeStatus, ComparedFiles};
-use quorate_proto::track_record::Weight;
+use quorate_proto::track_record::{Departure, DepartureKind, Weight};
 
 use super::{FileOrigin, FileStatus};
 use crate::actions::code::{ActionCode, ActionKind};
 use crate::contents::file_kinds::{extension, is_compiled, is_inert};
 use crate::contents::{Contents, Declared, Field, PackageFile, REGISTRY_ENTRY, Role};
 use crate::origins::{Evidence, FileOrigins};
+
+/// The name under which a fault of the whole package is listed. No path in an archive begins with a slash.
+const WHOLE_ARCHIVE: &str = "/archive";
 
 /// The origins of the files in one package. In the default value, no file is checked.
 #[derive(Clone, Debug, Default)]
@@ -129,6 +132,10 @@ impl FileChecks {
         let downgraded: Vec<_> = signals.filter(|one| one.weight == Weight::Downgraded).filter_map(|one| one.subject.as_deref()).collect();
         for check in self.listed.values_mut().filter(|check| downgraded.contains(&check.path.as_str())) {
             check.origin = FileOrigin::Unexplained;
+        }
+        let lacks_proof = |one: &Departure| matches!(one.kind, DepartureKind::AmbiguousArchive | DepartureKind::UnknownSetting);
+        if account.track_record.iter().flat_map(|record| &record.departures).any(lacks_proof) {
+            self.listed.entry(WHOLE_ARCHIVE.to_owned()).or_default().origin = FileOrigin::Unexplained;
         }
         let flagged = changes.iter().filter(|change| account.conclusion.accuses() && change.effect.accuses());
         // If the source comparison has no finding of its own, a rebuild that differs counts against the release.

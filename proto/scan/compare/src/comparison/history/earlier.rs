@@ -1,5 +1,8 @@
 //! Finds the earlier releases that are needed only for detecting risk signals. SPEC track-record: Earlier releases.
 
+use std::cmp::Ordering;
+
+use quorate_proto::version::list_order;
 use quorate_rules::judge::source_status::CommitMatch;
 use quorate_rules::origins::commit_files::CommitFiles;
 use quorate_rules::releases::baseline::Baseline;
@@ -49,6 +52,28 @@ impl ReleaseHistory {
         Ok(found.filter(|one| one.tie == CommitMatch::Versioned || nearest.tie == CommitMatch::Nearest).collect())
     }
 
+    /// Returns the release that the user's project had pinned, if its version is lower than `previous`.
+    pub(crate) fn pinned_before(&self, previous: &str) -> Option<&Listing> {
+        let order = self.artifact.release.package.version_order();
+        let pinned = self.context.pinned.as_deref().filter(|pinned| list_order(order, pinned, previous).is_lt())?;
+        self.releases.others.iter().find(|other| list_order(order, &other.version, pinned).is_eq())
+    }
+
+    /// Returns `release` with its commit, or nothing if the package's repository has none for it.
+    pub(crate) async fn with_commit(&self, release: &Listing) -> Result<Vec<PreviousRelease>, InspectError> {
+        Ok(self.walk(vec![release], 1, |_| self.established.clone()).await?.releases())
+    }
+
+    /// Returns whether the registry lists no earlier release, although the repository that this release names has a tag for one.
+    pub(crate) async fn has_only_lower_tags(&self) -> Result<bool, InspectError> {
+        let Some(address) = self.named().first().filter(|_| self.founders().is_empty()) else { return Ok(false) };
+        let services = &self.context.services;
+        let wanted = self.artifact.registry.wanted_without_members().await;
+        let order = self.artifact.release.package.version_order();
+        let versions = answered(services.git.tagged_versions(address, &wanted, &services.cache).await)?.unwrap_or_default();
+        Ok(versions.iter().any(|version| order.and_then(|order| order.compare(version, &wanted.version)).is_some_and(Ordering::is_lt)))
+    }
+
     /// Returns the nearest previous release that the registry still serves, without searching for its commit.
     pub(crate) async fn nearest_upload(&self) -> Result<Option<Upload>, InspectError> {
         for other in self.releases.predecessors(self.at()) {
@@ -59,21 +84,24 @@ impl ReleaseHistory {
         Ok(None)
     }
 
-    /// Downloads the nearest previous release for which the repository of `own` lists a tag.
+    /// Downloads the nearest previous release for which the repository of `own` lists a tag, and the release that the project had pinned
+    /// if that is older. Returns nothing if no previous release has a tag.
     ///
     /// A release without a tag is skipped, because an attacker could have uploaded it to make a change look normal. An `@types` package
     /// needs no tag, because it has no code that could be removed.
-    pub(crate) async fn previous_with_tag(&self, own: &Candidate) -> Result<Option<Artifact>, InspectError> {
+    pub(crate) async fn previous_with_tag(&self, own: &Candidate) -> Result<Vec<Artifact>, InspectError> {
         let services = &self.context.services;
         let wanted = self.artifact.registry.wanted_without_members().await;
         for other in self.releases.predecessors(self.at()) {
             let release = wanted.expecting(&other.version);
             let is_tagged = services.git.lists_tag(&own.source.uri, &release, self.at(), &services.cache);
             if own.is_one_folder() || answered(is_tagged.await)? == Some(true) {
-                return self.download(other).await;
+                let Some(previous) = self.download(other).await? else { break };
+                let Some(pinned) = self.pinned_before(&other.version) else { return Ok(vec![previous]) };
+                return Ok(self.download(pinned).await?.into_iter().chain([previous]).collect());
             }
         }
-        Ok(None)
+        Ok(Vec::new())
     }
 
     /// Downloads the older releases that determine which repository is the package's own, skipping those that the registry no longer
@@ -96,7 +124,7 @@ impl ReleaseHistory {
         }
     }
 
-    async fn upload(&self, other: &Listing) -> Result<Option<Upload>, InspectError> {
+    pub(crate) async fn upload(&self, other: &Listing) -> Result<Option<Upload>, InspectError> {
         let Some(artifact) = self.download(other).await? else { return Ok(None) };
         let baseline = Baseline::of(&contents_of(&artifact).await?, &CommitFiles::default(), self.artifact.packaging);
         let names_repository =

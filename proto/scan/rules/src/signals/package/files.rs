@@ -20,6 +20,7 @@ use crate::releases::baseline::Baseline;
 use crate::releases::counterparts::Counterparts;
 use crate::releases::source_changes::SourceChanges;
 use crate::signals::subject::field_in;
+use crate::syntax::has_only_constants;
 
 /// The extensions of files that programs import. Removing such a file can change what the package does.
 pub(crate) const MODULES: [&str; 6] = ["py", "js", "cjs", "mjs", "json", "rs"];
@@ -35,6 +36,12 @@ impl<'a> ReleaseComparison<'a> {
             if self.origins.stale.contains(&place) {
                 found.push(Departure::new(Weight::Downgraded, DepartureKind::OldCode).about(&member.path));
                 continue;
+            }
+            if self.nearest.known(member).is_some_and(|known| known.is_version_file) && !has_only_constants(&member.path, member.content())
+            {
+                // A new template or tool can explain the code, and then the repository shows that change.
+                let has_cause = changes.has_changed_build() || changes.has_changed_input_of(member);
+                found.push(Departure::new(weight(has_cause), DepartureKind::CodeInVersionFile).about(&member.path));
             }
             match self.evidence.could_be_generated(member, Known::SourceChanges { counterpart: counterparts.find(member), changes }) {
                 Generated::Usually => {

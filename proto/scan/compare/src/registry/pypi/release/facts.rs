@@ -6,6 +6,7 @@ use std::ops::ControlFlow;
 use std::path::Path;
 
 use flate2::read::GzDecoder;
+use quorate_rules::packaging::pypi::is_source_label;
 use zip::ZipArchive;
 
 use super::Target;
@@ -217,7 +218,7 @@ fn repositories(metadata: &str) -> Vec<String> {
         let Some((label, url)) = url.split_once(',') else { continue };
         let label: String = label.to_lowercase().chars().filter(char::is_ascii_alphanumeric).collect();
         let rank = match label.as_str() {
-            "source" | "sourcecode" | "repository" | "code" | "github" | "gitlab" | "git" | "repo" => 0,
+            label if is_source_label(label) => 0,
             "homepage" | "home" => 1,
             _ => 2,
         };
