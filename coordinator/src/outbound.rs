@@ -7,7 +7,8 @@ use reqwest::{Client, Response, Url};
 /// Sets up a client without redirects. A proxy from the environment is not used for this machine's own loopback addresses, which
 /// it could not reach.
 pub(crate) fn client(url: &Url, timeout: Duration) -> reqwest::Result<Client> {
-    let loopback = url.host_str().is_some_and(|host| host == "localhost" || host == "[::1]" || host.starts_with("127."));
+    let is_loopback = |host: &str| host.trim_matches(['[', ']']).parse::<std::net::IpAddr>().is_ok_and(|address| address.is_loopback());
+    let loopback = url.host_str().is_some_and(|host| host == "localhost" || is_loopback(host));
     let builder = || {
         let builder = Client::builder()
             .user_agent(concat!("quorate-coordinator/", env!("CARGO_PKG_VERSION")))
