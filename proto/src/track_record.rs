@@ -144,6 +144,8 @@ pub enum DepartureKind {
     UnknownSetting,
     /// A file that only stated the version in earlier releases has other code.
     CodeInVersionFile,
+    /// The file was added to its release later, and installers may take it in place of a file with other code.
+    LateFile,
     /// A kind that a later version has added.
     #[serde(other)]
     Unknown,
@@ -340,6 +342,7 @@ impl DepartureKind {
             Self::AmbiguousArchive => "installers may unpack other files from its archive than were compared",
             Self::UnknownSetting => "its manifest has a setting that its commit lacks, and that is not known to be harmless",
             Self::CodeInVersionFile => "a file that only stated the version now has other code",
+            Self::LateFile => "it was uploaded later, and can replace a file of the same release that has other code",
             Self::Unknown => "it departs from earlier releases in a way that only a newer Quorate knows",
         }
     }
@@ -355,7 +358,10 @@ impl DepartureKind {
 
     /// Returns whether honest releases often have this risk signal, so that a short cooldown is enough. An unknown kind is not weak.
     pub const fn is_weak(self) -> bool {
-        matches!(self, Self::NewCommitter | Self::Unsigned | Self::OffBranch | Self::NewlyGenerated | Self::LargeHistory)
+        matches!(
+            self,
+            Self::NewCommitter | Self::Unsigned | Self::OffBranch | Self::NewlyGenerated | Self::LargeHistory | Self::RemovedMember
+        )
     }
 
     /// Whether its subject runs without anybody importing the package.

@@ -11,7 +11,7 @@ use crate::{Member, SIGNED_AT};
 /// The upload time in [`findings`]: an hour before [`SIGNED_AT`].
 pub const UPLOADED_AT: i64 = SIGNED_AT - 3600;
 
-/// Returns the findings about a package whose only code file has this status.
+/// Returns the findings about a package that has a commit, and whose only code file has this status.
 pub fn findings(status: CodeStatus) -> ComparisonFindings {
     let registry = RegistryView {
         url: "https://registry.example/files/sample".to_owned(),
@@ -23,7 +23,7 @@ pub fn findings(status: CodeStatus) -> ComparisonFindings {
     let conclusion = if status == CodeStatus::Unexplained { Conclusion::UnexplainedCode } else { Conclusion::NoObjection };
     let mut files = ComparedFiles::new(CodeStatus::Checked);
     files.add("sample/main.py", status);
-    ComparisonFindings::new(registry, Account { conclusion, ..Account::default() }, files)
+    ComparisonFindings::new(registry, Account { conclusion, commit: Some("1".repeat(40)), ..Account::default() }, files)
 }
 
 /// Signs findings as `node`, at a time in Unix seconds.

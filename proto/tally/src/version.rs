@@ -46,7 +46,7 @@ pub enum TallyVersion {
     /// `quorate-tally/14`: knows further [kinds of departure](DepartureKind), which earlier versions read as unknown, and policies may
     /// have version 7, with [cooldowns](crate::cooldown).
     V14,
-    /// `quorate-tally/15`: knows the kinds of departure for an ambiguous archive, an unknown setting and code in a version file.
+    /// `quorate-tally/15`: knows the kinds of departure for an ambiguous archive, an unknown setting, code in a version file and a late file.
     V15,
 }
 
@@ -102,7 +102,7 @@ impl TallyVersion {
     /// A kind of departure as the programs of this version read it. A kind that no version knows yet counts as an unknown, strong signal.
     pub(crate) fn read_kind(self, kind: DepartureKind) -> DepartureKind {
         let last_known = match self {
-            Self::V15 => DepartureKind::CodeInVersionFile,
+            Self::V15 => DepartureKind::LateFile,
             Self::V14 => DepartureKind::DependencyScript,
             _ => DepartureKind::FirstRelease,
         };

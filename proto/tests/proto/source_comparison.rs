@@ -15,11 +15,19 @@ use quorate_proto::source_comparison::{
 use quorate_proto::track_record::{DEPARTURES_LISTED_MAX, Departure, DepartureKind, Person, TrackRecord, Weight};
 use quorate_proto::verified::{FeedItem, RejectError, VerifiedStatement};
 use quorate_proto::{ArtifactId, Digest, OperatorId, Timestamp};
-use quorate_tests::compared::{findings, signed};
+use quorate_tests::compared::signed;
 use quorate_tests::{Member, SIGNED_AT, artifact, identical};
 use serde_json::{Value, json};
 
 const COMMIT: &str = "934813e4d421071a1b3db3973c02fe2721359a6e";
+
+/// Returns findings as version 1 of the rules made them, without a commit.
+fn findings(status: CodeStatus) -> ComparisonFindings {
+    let mut findings = quorate_tests::compared::findings(status);
+    findings.rules = None;
+    findings.account.commit = None;
+    findings
+}
 
 fn click() -> ArtifactId {
     artifact("click", "8.1.8", b"click")
@@ -233,6 +241,15 @@ fn vector(what: &str, item: &FeedItem) -> Value {
 }
 
 #[test]
+fn only_a_comparison_by_the_current_rules_and_with_a_commit_is_conclusive() {
+    let current = quorate_tests::compared::findings(CodeStatus::Checked);
+    let (mut earlier, mut without_commit) = (current.clone(), current.clone());
+    earlier.rules = None;
+    without_commit.account.commit = None;
+    assert_eq!([current, earlier, without_commit].map(|findings| findings.is_conclusive()), [true, false, false]);
+}
+
+#[test]
 fn vectors() {
     let valid = [
         ("checked code", findings(CodeStatus::Checked)),
@@ -241,7 +258,8 @@ fn vectors() {
         ("a trust downgrade", with_signal(Weight::Downgraded, DepartureKind::NoTag)),
     ];
     let valid = valid.into_iter().map(|(what, findings)| vector(what, &sign(findings)));
-    let rows: Vec<_> = valid.chain(refused().iter().map(|(what, item, _)| vector(what, item))).collect();
+    let mut rows: Vec<_> = valid.chain(refused().iter().map(|(what, item, _)| vector(what, item))).collect();
+    rows.push(vector("checked code, by version 2 of the rules", &sign(quorate_tests::compared::findings(CodeStatus::Checked))));
     let description = "enrolled operators, a certificate and an envelope in; the comparison's answer or the name of the error out";
     let mut vectors = json!({ "description": description, "enrolled": enrolled(), "vectors": rows });
     vectors.sort_all_objects();

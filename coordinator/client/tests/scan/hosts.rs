@@ -69,7 +69,7 @@ fn a_package_without_a_version_gets_a_note_or_the_advice_to_name_one() {
 }
 
 #[test]
-fn facts_are_not_stored_while_the_repository_is_not_readable() {
+fn a_repository_that_git_cannot_read_is_an_error_that_is_not_stored() {
     let mut world = World::new(Lock::Npm);
     let sound = world.release("alpha", "1.0.0", 300);
     world.release("bravo", "1.0.0", 300);
@@ -77,10 +77,10 @@ fn facts_are_not_stored_while_the_repository_is_not_readable() {
     let hijacked = world.upload("bravo", "1.2.0", &format!("reviewed();\n{INJECTED}\n"), 100);
     world.pin(&[sound, hijacked]);
 
-    // Git cannot list the tags of a repository with this file, just as if its host denied access.
+    // Git cannot list the tags of a repository with this file.
     world.write("forge/bravo/.git/packed-refs", "damaged\n");
     let (code, table, notes) = scan(&world, &[]);
-    assert!(code == Some(0) && table.contains("bravo@1.2.0 (repository not readable)"), "{table}{notes}");
+    assert!(code == Some(3) && table.contains("packed-refs"), "{table}{notes}");
 
     std::fs::remove_file(world.path("forge/bravo/.git/packed-refs")).unwrap();
     let (code, table, notes) = scan(&world, &[]);

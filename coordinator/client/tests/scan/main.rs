@@ -14,6 +14,7 @@ mod malware;
 mod origins;
 mod private;
 mod private_scopes;
+mod proofs;
 mod reviews;
 mod settled;
 mod systems;

@@ -69,11 +69,16 @@ impl Project {
 
     /// Replaces a tag by one with a signature.
     fn sign(&self, version: &str) {
+        self.git(&format!("{} tag --force --sign -m. v{version} v{version}^{{}}", self.with_key()));
+    }
+
+    /// Returns the options that give git a key to sign with.
+    fn with_key(&self) -> String {
         let key = self.path("key");
         if !key.exists() {
             assert!(Command::new("ssh-keygen").args(["-q", "-t", "ed25519", "-N", "", "-f"]).arg(&key).status().unwrap().success());
         }
-        self.git(&format!("-c gpg.format=ssh -c user.signingkey={} tag --force --sign -m. v{version} v{version}^{{}}", key.display()));
+        format!("-c gpg.format=ssh -c user.signingkey={}", key.display())
     }
 
     /// Opens the repository as a mirror folder, or with `file://` as a forge.
@@ -113,21 +118,24 @@ async fn a_new_committer_is_notable_unless_somebody_known_takes_the_commit_in() 
     project.expect("1.3 1.2", USUAL).await;
 
     project.git("tag --force v1.3 HEAD~");
-    for (merger, expected) in [(STRANGER, 1), (OWNER, 0), (FORGE, 0)] {
+    for (merger, is_signed, expected) in [(STRANGER, true, 1), (OWNER, false, 0), (FORGE, true, 0), (FORGE, false, 1)] {
         project.git("reset --quiet --hard v1.2");
-        project.git_as(merger, "merge --quiet --no-ff -m. v1.3");
+        project.git_as(merger, &format!("{} -c commit.gpgSign={is_signed} merge --quiet --no-ff -m. v1.3", project.with_key()));
         assert_eq!(project.descent(&project.upstream("").await, "1.3 1.2", "").await.departures.len(), expected, "{merger}");
     }
 }
 
 #[tokio::test]
-async fn a_forge_commits_a_squash_for_the_project_and_an_edit_for_its_author() {
+async fn a_forge_commits_a_signed_squash_for_the_project_and_an_edit_for_its_author() {
     let project = Project::new();
     project.release(STRANGER, "1.3");
     project.git_as(FORGE, "commit --quiet --amend --message=Update");
     project.git("tag --force v1.3");
     project.expect("1.3 1.2", [(NewCommitter, "Bo")]).await;
     project.git_as(FORGE, "commit --quiet --amend --message=Release(#12)");
+    project.git("tag --force v1.3");
+    project.expect("1.3 1.2", [(NewCommitter, "Bo")]).await;
+    project.git_as(FORGE, &format!("{} commit --quiet --amend --no-edit --gpg-sign", project.with_key()));
     project.git("tag --force v1.3");
     project.expect("1.3 1.2", USUAL).await;
 }

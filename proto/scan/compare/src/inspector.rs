@@ -10,6 +10,7 @@ mod package;
 mod provenance;
 pub mod upgrade;
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
@@ -169,6 +170,12 @@ impl Inspector {
     pub async fn python_files(&self, package: &Purl) -> Result<Vec<(FileName, Digest)>, InspectError> {
         let package = &without_secret(package);
         self.pypi.files(package).await.map_err(InspectError::list(package))
+    }
+
+    /// Returns the digests of the files of a Python release that arrived late, or of which the previous release had no counterpart.
+    pub async fn unusual_python_files(&self, package: &Purl) -> Result<BTreeSet<Digest>, InspectError> {
+        let package = &without_secret(package);
+        self.pypi.unusual_files(package).await.map_err(InspectError::list(package))
     }
 
     /// Returns the version that a package manager would install if the user did not specify a version.

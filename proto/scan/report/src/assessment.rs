@@ -20,6 +20,9 @@ pub struct Assessment {
     /// How far the package's code has been checked. `None` if the package was not inspected.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub evidence: Option<CodeEvidence>,
+    /// The first proof that the package lacks. `None` if it is checked, rebuilt or skipped.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub missing_proof: Option<MissingProof>,
     /// The reference, if the package is a GitHub Action.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub action: Option<crate::ActionReport>,
@@ -107,6 +110,21 @@ pub enum CodeEvidence {
     Unchecked,
     /// Some code should be in the commit or the rebuild, and is not.
     Unexplained,
+}
+
+/// One of the four proofs that a checked package needs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum MissingProof {
+    /// The installer uses the bytes that the scan has read.
+    InstalledBytes,
+    /// Every file of the release that counts has a result.
+    EveryFile,
+    /// All installers unpack the same files from the archive.
+    OneReading,
+    /// The commit or a rebuild contains all of the package's code.
+    MemberOrigins,
 }
 
 /// A risk signal, with its effect under the user's settings.

@@ -31,7 +31,7 @@ mod verdicts;
 #[doc(hidden)]
 pub use action::{ActionReport, ReferenceFinding, ReferenceFindingKind};
 #[doc(hidden)]
-pub use assessment::{Assessment, CodeEvidence, FailedHost, FileReview, OsvCheck, Prose, Signal, SignalStrength};
+pub use assessment::{Assessment, CodeEvidence, FailedHost, FileReview, MissingProof, OsvCheck, Prose, Signal, SignalStrength};
 #[doc(hidden)]
 pub use baseline::{Baseline, accept};
 #[doc(hidden)]

@@ -193,6 +193,17 @@ impl CommitFiles {
         self.declarations.get_or_init(|| packaging.declarations(&self.manifests)).as_deref()
     }
 
+    /// Returns the settings that the `published` manifests add or change and that are not known to be harmless, each with its manifest.
+    pub(crate) fn unknown_settings(&self, published: &Contents, packaging: &dyn PackagingRules) -> BTreeSet<String> {
+        let is_rewritten = |file: &&PackageFile| matches!(file.role, Role::Manifest(_)) && self.originals.contains_key(&file.path);
+        let mut found = BTreeSet::new();
+        for manifest in published.members.iter().filter(is_rewritten) {
+            let keys = self.declarations(packaging).map(|parsed| parsed.unknown_settings(manifest)).unwrap_or_default();
+            found.extend(keys.iter().map(|key| format!("{key} in {}", manifest.path)));
+        }
+        found
+    }
+
     /// Returns whether the commit's manifests declare a field of a published manifest.
     pub(crate) fn declares(&self, field: &Field, packaging: &dyn PackagingRules) -> Declared {
         // Packaging rules outside this crate may implement only `PackagingRules::declares`.

@@ -307,6 +307,11 @@ impl Contents {
         self.members.iter().flat_map(PackageFile::fields)
     }
 
+    /// Returns whether anything in the package runs at installation or at interpreter start-up.
+    pub fn has_script(&self) -> bool {
+        self.members.iter().any(PackageFile::runs_unasked)
+    }
+
     /// Returns whether any file in the package is compiled code.
     pub fn has_compiled(&self) -> bool {
         self.members.iter().any(|member| is_compiled(&member.path, member.content()))

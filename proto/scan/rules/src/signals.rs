@@ -7,8 +7,8 @@
 //! - A *trust downgrade* holds the release at any age, until a reviewer approves it or a commit that explains it is pushed. It is a change
 //!   that a stolen registry token is enough to make, such as a new install script that the commit lacks.
 //!
-//! [`detect`] and [`proofs`] are the only sources of risk signals, for every ecosystem. The judge asks for the signals only if it has no finding against the
-//! release. Signed results call a signal a "departure". The rules are specified in `docs/spec/track-record.md`.
+//! [`detect`] and [`proofs`] are the only sources of risk signals, for every ecosystem. The judge asks for the signals only if it has no
+//! finding against the release. Signed results call a signal a "departure". The rules are specified in `docs/spec/track-record.md`.
 
 pub mod action;
 pub mod commits;
@@ -51,6 +51,8 @@ pub enum Observations<'a> {
     },
     /// A package whose git host confirms that its repository is missing or private.
     GoneRepository,
+    /// A package that was added to its release later, with other code than the file of this name, which it can replace.
+    LateFile(&'a str),
     /// A version of a Go module.
     GoModule(&'a GoModule),
     /// A release of a GitHub Action.
@@ -65,6 +67,9 @@ pub fn detect(observations: Observations<'_>) -> TrackRecord {
         Observations::FirstRelease => TrackRecord::of(None, vec![Departure::new(Weight::Notable, DepartureKind::FirstRelease)]),
         Observations::AfterTaggedReleases => TrackRecord::of(None, vec![Departure::new(Weight::Downgraded, DepartureKind::NoCommit)]),
         Observations::GoneRepository => TrackRecord::of(None, vec![Departure::new(Weight::Notable, DepartureKind::HistoryNotRead)]),
+        Observations::LateFile(replaced) => {
+            TrackRecord::of(None, vec![Departure::new(Weight::Notable, DepartureKind::LateFile).about(replaced)])
+        }
         Observations::Package(upload, history) => package::detect(upload, history),
         Observations::Oversized { since, limit_bytes } => {
             let signal = Departure::new(Weight::Downgraded, DepartureKind::NotRebuilt).about(&format!("over {} MiB", limit_bytes >> 20));

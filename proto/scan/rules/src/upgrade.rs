@@ -40,6 +40,8 @@ pub enum FileOrigin {
     Version,
     /// A rebuild from the commit produced the file.
     Rebuild,
+    /// The package lacks a module of its commit, which earlier releases had. That can disable a check in the remaining code.
+    Incomplete,
     /// The file is empty, or the commit has its content at another path. It can still take the place of another module.
     Copy,
     /// The file is in the repository, but not in a commit that is known to be the release's.
@@ -65,9 +67,14 @@ impl FileOrigin {
         match self {
             Self::NotCode => FileStatus::NotCode,
             Self::Commit | Self::Manifest | Self::Version | Self::Rebuild => FileStatus::Checked,
-            Self::Copy | Self::OtherCommit | Self::Unreferenced | Self::Edited | Self::Generated | Self::Compiled | Self::NoCommit => {
-                FileStatus::Unchecked
-            }
+            Self::Incomplete
+            | Self::Copy
+            | Self::OtherCommit
+            | Self::Unreferenced
+            | Self::Edited
+            | Self::Generated
+            | Self::Compiled
+            | Self::NoCommit => FileStatus::Unchecked,
             Self::Unexplained => FileStatus::Unexplained,
         }
     }
@@ -80,6 +87,7 @@ impl FileOrigin {
             Self::Manifest => "the release's commit names what it installs and runs",
             Self::Version => "differs from the release's commit only in the version or in comments",
             Self::Rebuild => "in the rebuild",
+            Self::Incomplete => "lacks a module of the commit",
             Self::Copy => "empty, or copied from another path of the commit",
             Self::OtherCommit => "from another commit",
             Self::Unreferenced => "not in the commit, and nothing is known to load it",

@@ -15,6 +15,7 @@ mod malware;
 pub mod network;
 pub(crate) mod package;
 mod pins;
+pub(crate) mod proof;
 pub(crate) mod publishers;
 pub mod rebuilds;
 mod store;

@@ -141,7 +141,8 @@ async fn by_checks(
     known.add_earlier(extension.earlier_results(&known.project)?);
     // With `--since` and no `--platform`, check the packages of all platforms. A pull request can add a package that is installed only
     // on colleagues' machines, and a source comparison works on any machine.
-    if compares && options.audit.since.is_some() && options.audit.platform.is_empty() {
+    known.counts_unusual_files = compares && options.audit.platform.is_empty();
+    if known.counts_unusual_files && options.audit.since.is_some() {
         known.include_other_platforms();
     }
     let known = Arc::new(known);

@@ -312,6 +312,17 @@ fn a_verdict_names_version_14_only_if_a_later_kind_changes_it() {
 }
 
 #[test]
+fn a_verdict_names_version_15_for_the_kinds_that_version_14_reads_as_unknown() {
+    use DepartureKind::{AmbiguousArchive, CodeInVersionFile, LateFile, UnknownSetting};
+    for kind in [AmbiguousArchive, UnknownSetting, CodeInVersionFile, LateFile] {
+        let release = Release::changed("1.2.1", "RR", |result| found(result).track_record.as_mut().unwrap().departures[0].kind = kind);
+        assert_eq!(release.verdict(&[], 0).engine, "quorate-tally/15");
+        let earlier = Engine::V14.tally(&release.policy, &release.file, &release.results, at(0));
+        assert!(earlier.headline().unwrap().ends_with("in a way that only a newer Quorate knows"), "{kind:?}");
+    }
+}
+
+#[test]
 fn version_14_gives_the_verdicts_of_version_13_for_the_kinds_that_both_know() {
     for row in ["===", "--", "uu", "HS=", "suu", "TMu", "PP", "XX"] {
         let release = Release::of(row);

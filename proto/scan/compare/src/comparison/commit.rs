@@ -7,6 +7,7 @@ use quorate_rules::contents::{Contents, PackagingRules};
 use quorate_rules::judge::source_status::{CommitMatch, CommitPresence};
 use quorate_rules::origins::commit_files::CommitFiles;
 use quorate_rules::origins::{Evidence, FileOrigins};
+use quorate_rules::signals::proofs::unknown_settings;
 use quorate_rules::signals::settled::{differs_from_commit, may_be_downgraded};
 
 use super::history::ReleaseHistory;
@@ -73,7 +74,7 @@ pub(super) async fn read_tree(
     {
         return Ok(Tree { files: tree, is_final: true });
     }
-    if look_back == LookBack::Always || !alone.open.is_empty() || !tree.displaced.is_empty() {
+    if look_back == LookBack::Always || !alone.open.is_empty() || !tree.displaced.is_empty() || !unknown_settings(&evidence).is_empty() {
         add_other_commits(&mut tree, history, located, published, packaging).await?;
     }
     Ok(Tree { files: tree, is_final: false })
@@ -156,5 +157,5 @@ async fn needs_no_history(
             return Ok(false);
         }
     }
-    Ok(!earlier.is_empty())
+    Ok(!earlier.is_empty() && history.anchor_without_scripts(evidence.published).await?.is_none())
 }

@@ -75,6 +75,8 @@ pub(super) struct ReleaseHistory {
 struct Walk {
     found: Vec<Predecessor>,
     has_unversioned_prerelease: bool,
+    /// The limit that has ended the search for the commit of one of the releases.
+    limit: Option<String>,
 }
 
 impl Walk {
@@ -217,7 +219,11 @@ impl ReleaseHistory {
 
     /// Returns the previous releases, nearest first. The first call searches for them, and later calls reuse the result.
     pub(super) async fn predecessors(&self) -> Result<&[Predecessor], InspectError> {
-        Ok(&self.previous.get_or_try_init(|| Box::pin(self.find_predecessors(PREDECESSORS))).await?.found)
+        match self.previous.get_or_try_init(|| Box::pin(self.find_predecessors(PREDECESSORS))).await? {
+            // Without a previous release, new code would count as merely unchecked.
+            Walk { found, limit: Some(limit), .. } if found.is_empty() => Err(InspectError::Hidden(limit.clone())),
+            walk => Ok(&walk.found),
+        }
     }
 
     /// Returns the previous releases if the search for them has already run, and an empty list otherwise.
@@ -240,7 +246,8 @@ impl ReleaseHistory {
         // a repository cannot verify a release, but it can still show that the release has no commit.
         if walk.found.is_empty() {
             let unestablished = |named: &[String]| named.iter().filter(|one| !has(&self.established, one)).cloned().collect();
-            walk = Box::pin(self.walk(earlier(), count, unestablished)).await?;
+            let there = Box::pin(self.walk(earlier(), count, unestablished)).await?;
+            walk = Walk { limit: walk.limit, ..there };
         }
         Ok(walk)
     }
@@ -339,7 +346,7 @@ impl ReleaseHistory {
     /// `places` takes the repository URLs that a release names, and returns the URLs to search for that release.
     async fn walk(&self, releases: Vec<&Listing>, count: usize, places: impl Fn(&[String]) -> Vec<String>) -> Result<Walk, InspectError> {
         let (mut versioned, mut nearest, mut unread) = (Vec::new(), Vec::new(), 0);
-        let mut has_unversioned_prerelease = false;
+        let (mut has_unversioned_prerelease, mut limit) = (false, None);
         for other in releases {
             if versioned.len() == count || unread == PREDECESSORS {
                 break;
@@ -352,6 +359,7 @@ impl ReleaseHistory {
             let hints = SearchHints { previous_upload: self.upload_before(other.published_at), accepts_rewritten_tag: false };
             let located = hints.apply(Box::pin(self.context.services.locate(&wanted, artifact.registry.attestation(), &addresses))).await?;
             unread += usize::from(located.is_unread());
+            limit = limit.or_else(|| located.obstacle().filter(|_| located.is_cut_short()));
             has_unversioned_prerelease |= other.is_prerelease && located.commit_match() != Some(CommitMatch::Versioned);
             match (located.commit_match(), located.candidates.into_iter().next()) {
                 (Some(commit_match @ CommitMatch::Versioned), Some(candidate)) => {
@@ -383,7 +391,7 @@ impl ReleaseHistory {
                 candidate: Some(candidate),
             });
         }
-        Ok(Walk { found, has_unversioned_prerelease })
+        Ok(Walk { found, has_unversioned_prerelease, limit })
     }
 
     /// Downloads another release. Returns `None` if the registry no longer serves it.

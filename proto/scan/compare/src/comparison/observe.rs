@@ -2,6 +2,8 @@
 //!
 //! This module only decides what is worth fetching. It raises no signal itself.
 
+mod further;
+
 use std::collections::BTreeMap;
 use std::sync::{Arc, PoisonError};
 
@@ -19,7 +21,7 @@ use quorate_rules::signals::package::{
     Backing, CONSTANT_MIN, CommitHistory, DependencyFacts, EarlierReleases, NewRepository, PackageHistory, Reference, Upload,
 };
 use quorate_rules::signals::source_changes::SourceChanges;
-use quorate_rules::signals::{Observations, detect, merged, proofs};
+use quorate_rules::signals::{Observations, detect, merged};
 
 use super::SourceComparison;
 use super::depth::Depth;
@@ -91,49 +93,6 @@ impl SourceComparison {
         Box::pin(self.observe(files)).await?.signals().await
     }
 
-    fn missing_proofs(&self) -> Vec<Departure> {
-        self.with_evidence(None, |evidence| proofs::missing(evidence, &self.structure))
-    }
-
-    /// Returns the signals that do not come from a comparison with an earlier release. `has_previous` says whether one has a commit.
-    async fn signals_of_its_own(&self, has_previous: bool) -> Result<Vec<Departure>, InspectError> {
-        let mut found = self.missing_proofs();
-        if self.located.names_unread_repository() {
-            found.extend(detect(Observations::GoneRepository).departures);
-        }
-        let lacks_commit = self.versioned_commit().is_none() && !self.located.is_unread() && self.origins.has_open_code();
-        if lacks_commit && !has_previous && Box::pin(self.history.has_only_lower_tags()).await? {
-            found.extend(detect(Observations::AfterTaggedReleases).departures);
-        }
-        Ok(found)
-    }
-
-    /// Returns the signals against the version that the project had pinned, if that is older than the `previous` release.
-    ///
-    /// An attacker may have uploaded the releases in between, to make a change look usual.
-    async fn signals_since_pin(&self, files: Files<'_>, previous: &str) -> Result<Vec<Departure>, InspectError> {
-        let Some(pinned) = self.history.pinned_before(previous) else { return Ok(Vec::new()) };
-        let mut package = Package::of(self, files);
-        let base = Box::pin(self.history.with_commit(pinned)).await?;
-        let earlier = if base.is_empty() {
-            let Some(upload) = Box::pin(self.history.upload(pinned)).await? else { return Ok(Vec::new()) };
-            let previous = Reference::without_commit(upload.baseline);
-            EarlierReleases::WithoutCommits { version: upload.version, previous, founders: Vec::new(), has_lost_commit: false }
-        } else {
-            if self.history.depth == Depth::AllSignals {
-                Box::pin(package.read_commits(&base)).await?;
-            }
-            let previous = Box::pin(package.reference(&base)).await?;
-            let source = package.source_facts(&base, &previous).await?;
-            EarlierReleases::WithCommits { version: base[0].version.clone(), previous, older: None, source }
-        };
-        let history = Box::pin(package.history(earlier, None)).await?;
-        let mut found = package.with_upload(|upload| detect(Observations::Package(upload, &history))).departures;
-        // Files come and go over many releases. The comparison with the previous release reports the removed ones.
-        found.retain(|signal| signal.kind != DepartureKind::RemovedMember);
-        Ok(found)
-    }
-
     /// Collects the facts for the risk signals.
     pub async fn observe<'a>(&'a self, files: Files<'a>) -> Result<Observed<'a>, InspectError> {
         let mut package = Package::of(self, files);
@@ -203,14 +162,9 @@ impl Observed<'_> {
             Some(history) => package.with_upload(|upload| detect(Observations::Package(upload, history))),
             None => detect(Observations::FirstRelease),
         };
-        let comparison = package.comparison;
-        if !package.files.is_verified {
-            let has_previous = history.as_ref().is_some_and(|history| matches!(history.earlier, EarlierReleases::WithCommits { .. }));
-            record = merged(record, Box::pin(comparison.signals_of_its_own(has_previous)).await?);
-        }
-        if let Some(previous) = record.since.clone() {
-            record = merged(record, Box::pin(comparison.signals_since_pin(package.files, &previous)).await?);
-        }
+        let has_previous = history.as_ref().is_some_and(|history| matches!(history.earlier, EarlierReleases::WithCommits { .. }));
+        let further = Box::pin(package.further_signals(record.since.as_deref(), has_previous)).await?;
+        record = merged(record, further);
         for signal in &mut record.departures {
             Box::pin(package.name_commit(signal, history.as_ref())).await?;
         }

@@ -154,6 +154,9 @@ impl Upstream {
         let present: Vec<_> = earlier.iter().zip(&marks).filter(|(_, marks)| marks.is_present).map(|(one, _)| *one).collect();
         let mut facts = CommitFacts { commit: own.commit.to_owned(), since, in_folder, tagger: own_marks.tagger, ..CommitFacts::default() };
 
+        if let Some(commit) = facts.since.iter_mut().find(|commit| commit.id == own.commit) {
+            self.doubt_unsigned_host(commit).await?;
+        }
         let taggers = marks.iter().filter_map(|marks| marks.tagger.as_ref()).collect();
         self.find_known_people(&mut facts, &present, taggers, aged).await?;
         if is_merged && facts.new_committer().is_some() {
@@ -208,7 +211,24 @@ impl Upstream {
     async fn merge_of(&self, commit: &str) -> Result<Option<Authored>, GitError> {
         let Some(tip) = self.tip() else { return Ok(None) };
         let span = Span { tip, bases: &[commit], count_max: branch::LATER_MAX };
-        Ok(merge_among(self.repository().authored(span, &["--ancestry-path"]).await?, tip, commit))
+        let mut merge = merge_among(self.repository().authored(span, &["--ancestry-path"]).await?, tip, commit);
+        if let Some(merge) = &mut merge {
+            self.doubt_unsigned_host(merge).await?;
+        }
+        Ok(merge)
+    }
+
+    /// Counts the author as the committer if `commit` names a git host as its committer, but lacks the signature that hosts add.
+    /// If the author is a git host too, the committer is a stranger.
+    async fn doubt_unsigned_host(&self, commit: &mut Authored) -> Result<(), GitError> {
+        if commit.committer.is_git_host() {
+            let objects = self.repository().objects(&[&commit.id], FILE_BYTES_MAX).await?;
+            if !objects.iter().flatten().any(|bytes| is_signed(bytes, SignedObject::Commit)) {
+                let impostor = Identity::new(&format!("{} (unsigned)", commit.committer.name), "unsigned");
+                commit.committer = if commit.author.is_git_host() { impostor } else { commit.author.clone() };
+            }
+        }
+        Ok(())
     }
 }
 

@@ -7,6 +7,7 @@ pub mod release;
 mod scripts;
 pub mod search;
 mod unpublished;
+mod unusual;
 
 use std::path::PathBuf;
 use std::sync::Arc;

@@ -10,8 +10,7 @@ use serde_json::{Map, Value, json};
 
 use crate::contents::file_kinds::{extension, file_name, is_resource, names_a_platform};
 use crate::contents::{Contents, Declarations, Declared, Field, Loading, Manifests, PackageFile, PackagingRules, Role};
-use crate::git::url::public_repository;
-use crate::git::url::self_hosted_repository;
+use crate::git::url::{public_repository, self_hosted_repository};
 use settings::CommittedSettings;
 
 pub(crate) const MANIFEST: &str = "package.json";
@@ -142,6 +141,10 @@ impl Declarations for Committed {
 
     fn declares_verbatim(&self, field: &Field) -> bool {
         self.fields.contains(field)
+    }
+
+    fn unknown_settings(&self, manifest: &PackageFile) -> BTreeSet<String> {
+        if manifest.path == MANIFEST { self.settings.unknown(manifest.content()) } else { BTreeSet::new() }
     }
 
     fn differing_settings(&self, _: &Contents, manifest: &PackageFile) -> BTreeSet<String> {

@@ -2,7 +2,7 @@
 //!
 //! The files that did not come from the commit show what the package's build usually generates.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_proto::Digest;
 use quorate_proto::account::Effect;
@@ -29,6 +29,9 @@ pub struct Baseline {
     /// Those of `fields` that only the registry's metadata had.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     entry: Vec<Field>,
+    /// The settings that the release's tools added to its manifests, and that are not known to be harmless.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) unknown_settings: BTreeSet<String>,
     /// For each group of code files (see [`families`]): the number of generated files minus the number of files from the source.
     surplus: BTreeMap<String, i64>,
     /// Whether the release had compiled code that its commit lacks.
@@ -68,6 +71,7 @@ impl Baseline {
     pub fn of(published: &Contents, tree: &CommitFiles, packaging: &dyn PackagingRules) -> Self {
         let mut baseline =
             Self { has_top_folder: published.has_top_folder, habits: Some(Habits::of(published, packaging)), ..Self::default() };
+        baseline.unknown_settings = tree.unknown_settings(published, packaging);
         for member in &published.members {
             // A file comes from the commit only if its name matches as well as its content, because a compiler's output can equal its
             // input: `index.js` may be identical to `index.ts`.

@@ -1,18 +1,17 @@
-//! Finds the trust downgrades that need no earlier release: an archive that has more than one reading, and a manifest with a setting that
-//! nobody can account for. In both cases, equal files no longer prove that the commit's code is installed.
+//! Finds the trust downgrades for a missing proof: an archive that has more than one reading, and a manifest with a setting that nobody can
+//! account for. In both cases, equal files no longer prove that the commit's code is installed.
 //!
 //! SPEC track-record: Missing proofs.
 
 #[cfg(test)]
 mod tests;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_normalize::{Structure, folded_name};
 use quorate_proto::track_record::{Departure, DepartureKind, Weight};
 
-use super::subject::field_in;
-use crate::contents::{PackageFile, REGISTRY_ENTRY, Role};
+use crate::contents::{PackageFile, REGISTRY_ENTRY};
 use crate::origins::Evidence;
 
 /// Returns a trust downgrade for each reason why the package cannot be checked by comparing its files.
@@ -62,14 +61,11 @@ fn top_folder(file: &PackageFile) -> &str {
     name[start..].find('/').map_or("", |end| &name[..start + end])
 }
 
-fn unknown_settings(evidence: &Evidence<'_>) -> Vec<String> {
-    let Evidence { packer, published, tree, .. } = *evidence;
-    let is_rewritten = |file: &&PackageFile| matches!(file.role, Role::Manifest(_)) && tree.originals.contains_key(&file.path);
-    let mut found = Vec::new();
+/// Returns the settings that the commit lacks and that are not known to be harmless, unless all previous releases had added them too.
+pub fn unknown_settings(evidence: &Evidence<'_>) -> BTreeSet<String> {
+    let Evidence { packer, published, tree, baselines, .. } = *evidence;
     // Without the release's own commit, the package is not checked anyway.
-    for manifest in published.members.iter().filter(|_| tree.is_versioned).filter(is_rewritten) {
-        let keys = tree.declarations(packer).map(|parsed| parsed.unknown_settings(manifest)).unwrap_or_default();
-        found.extend(keys.iter().map(|key| field_in(key, &manifest.path)));
-    }
+    let mut found = if tree.is_versioned { tree.unknown_settings(published, packer) } else { BTreeSet::new() };
+    found.retain(|setting| baselines.is_empty() || !baselines.iter().all(|earlier| earlier.unknown_settings.contains(setting)));
     found
 }

@@ -7,6 +7,7 @@ use std::collections::HashSet;
 use quorate_proto::account::Effect;
 
 use super::package::MODULES;
+use super::proofs::unknown_settings;
 use crate::contents::file_kinds::extension;
 use crate::contents::{Contents, Declared, Field};
 use crate::origins::{Evidence, FileOrigins};
@@ -15,7 +16,7 @@ use crate::origins::{Evidence, FileOrigins};
 pub fn differs_from_commit(evidence: &Evidence<'_>, origins: &FileOrigins) -> bool {
     let has_unproven_code = origins.unproven.iter().any(|place| evidence.published.members[*place].is_code());
     let has_more_than_data = origins.open.iter().any(|open| open.change.effect != Effect::Data);
-    has_unproven_code || has_more_than_data || !evidence.tree.displaced.is_empty()
+    has_unproven_code || has_more_than_data || !evidence.tree.displaced.is_empty() || !unknown_settings(evidence).is_empty()
 }
 
 /// Returns whether a package that matches its commit could still be a trust downgrade, given the `previous` release.
@@ -24,18 +25,21 @@ pub fn differs_from_commit(evidence: &Evidence<'_>, origins: &FileOrigins) -> bo
 /// it is young and the commit does not declare it.
 pub fn may_be_downgraded(evidence: &Evidence<'_>, previous: &Contents) -> bool {
     let published = evidence.published;
-    let had_field =
-        |field: &Field| previous.fields().any(|known| known.unstamped(&previous.version) == field.unstamped(&published.version));
-    let is_undeclared = |field: &Field| evidence.declares(field) == Declared::No;
-    let is_risky = |field: &&Field| field.effect.runs_unasked() || (field.effect == Effect::Dependency && is_undeclared(field));
-    let has_new_field = !published.fields().filter(is_risky).all(had_field);
+    let is_undeclared = |field: &&Field| field.effect == Effect::Dependency && evidence.declares(field) == Declared::No;
+    let has_new_dependency = published.fields().filter(is_undeclared).any(|field| is_new(field, published, previous));
+    let is_module_of_commit = |key: &&str| MODULES.contains(&extension(key)) && evidence.tree.has_own_path(key);
+    has_new_script(published, previous) || has_new_dependency || keys(previous).difference(&keys(published)).any(is_module_of_commit)
+}
 
-    let known = keys(previous);
-    let has_new_hook = published.members.iter().any(|file| file.is_automatic_hook() && !known.contains(file.key.as_str()));
+/// Returns whether `published` has a script or a file that runs at installation or start-up, and that the `earlier` release lacks.
+pub fn has_new_script(published: &Contents, earlier: &Contents) -> bool {
+    let known = keys(earlier);
+    published.fields().any(|field| field.effect.runs_unasked() && is_new(field, published, earlier))
+        || published.members.iter().any(|file| file.is_automatic_hook() && !known.contains(file.key.as_str()))
+}
 
-    let has_lost_module =
-        known.difference(&keys(published)).any(|key| MODULES.contains(&extension(key)) && evidence.tree.has_own_path(key));
-    has_new_field || has_new_hook || has_lost_module
+fn is_new(field: &Field, published: &Contents, earlier: &Contents) -> bool {
+    earlier.fields().all(|known| known.unstamped(&earlier.version) != field.unstamped(&published.version))
 }
 
 fn keys(package: &Contents) -> HashSet<&str> {

@@ -6,7 +6,7 @@ use quorate_proto::account::{Account, Change};
 use quorate_proto::comparison::{Difference, DifferenceClass};
 use quorate_proto::result::{DifferenceList, Outcome, Source, SourceKind};
 use quorate_proto::source_comparison::{CodeStatus, ComparedFiles};
-use quorate_proto::track_record::{Departure, DepartureKind, Weight};
+use quorate_proto::track_record::{DepartureKind, Weight};
 
 use super::{FileOrigin, FileStatus};
 use crate::actions::code::{ActionCode, ActionKind};
@@ -133,9 +133,14 @@ impl FileChecks {
         for check in self.listed.values_mut().filter(|check| downgraded.contains(&check.path.as_str())) {
             check.origin = FileOrigin::Unexplained;
         }
-        let lacks_proof = |one: &Departure| matches!(one.kind, DepartureKind::AmbiguousArchive | DepartureKind::UnknownSetting);
-        if account.track_record.iter().flat_map(|record| &record.departures).any(lacks_proof) {
-            self.listed.entry(WHOLE_ARCHIVE.to_owned()).or_default().origin = FileOrigin::Unexplained;
+        for signal in account.track_record.iter().flat_map(|record| &record.departures) {
+            let origin = match signal.kind {
+                DepartureKind::AmbiguousArchive | DepartureKind::UnknownSetting => FileOrigin::Unexplained,
+                DepartureKind::RemovedMember => FileOrigin::Incomplete,
+                _ => continue,
+            };
+            let whole = self.listed.entry(WHOLE_ARCHIVE.to_owned()).or_insert_with(|| FileCheck { origin, ..FileCheck::default() });
+            whole.origin = whole.origin.max(origin);
         }
         let flagged = changes.iter().filter(|change| account.conclusion.accuses() && change.effect.accuses());
         // If the source comparison has no finding of its own, a rebuild that differs counts against the release.

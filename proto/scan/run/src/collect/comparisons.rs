@@ -36,6 +36,7 @@ pub(super) async fn compare(
         cache: workspace.cache.clone(),
         package,
         entries,
+        has_failed: false,
     });
     let mut findings = Findings::new();
     let tasks = Task::unattested(tasks.filter(|task| !task.has_verdicts()).collect(), options, &mut findings).await?;
@@ -49,7 +50,7 @@ pub(super) async fn compare(
     {
         eprintln!("note: GitHub may refuse to serve this many repositories without a token. To pass one, {advice}");
     }
-    let _in_use = workspace.cache.lock_for_use().context("locking the cache")?;
+    let in_use = workspace.cache.lock_for_use().context("locking the cache")?;
     let start = |task: Task, progress: &Progress| {
         let line = progress.line(&task.package);
         task.run(options.time_limit(), line)
@@ -65,6 +66,13 @@ pub(super) async fn compare(
         first.failure.clone()
     };
     let at_once = options.comparisons_at_once();
-    Runner::default().overtaking(at_once.saturating_mul(2)).each_with_retry(tasks, at_once, start, ended).await?;
+    Runner::default().overtaking(at_once.saturating_mul(2)).each_with_retry(tasks.clone(), at_once, start, ended).await?;
+    drop(in_use);
+    let has_no_result =
+        |task: &Task| findings.get(&task.package).is_some_and(|release| release.failure.is_some() && release.files.is_empty());
+    let failed = tasks.into_iter().filter(has_no_result).map(|task| Task { has_failed: true, ..task }).collect();
+    let mut stand_ins = Findings::new();
+    Task::unattested(failed, options, &mut stand_ins).await?;
+    findings.extend(stand_ins);
     Ok(findings)
 }

@@ -21,14 +21,14 @@ use quorate_report::Commits;
 use quorate_tally::TallyVersion;
 use serde::{Deserialize, Serialize};
 
-use super::findings::{Evidence, Method};
+use super::findings::{CheckedRelease, Evidence, Method};
 use crate::clock::first_seen;
 use crate::select::files::ChosenFile;
 use crate::select::project::Project;
 use crate::settings::sources::SourceOptions;
 
 /// The version of the stored format. Entries of other versions have other names, so they are never read.
-const FORMAT: u32 = 1;
+const FORMAT: u32 = 2;
 /// How long facts are reused if the release has no commit or its history could not be read, because both can appear later.
 const ABSENCE_LIFETIME: Duration = Duration::from_hours(24);
 /// The environment variables with which package clients choose a registry or a checksum database.
@@ -61,6 +61,8 @@ pub(crate) struct FactCache {
 pub(crate) struct ReleaseFacts {
     /// The files that a Python index listed for the release.
     pub(crate) names: Names,
+    /// Those of them that count on every machine.
+    pub(crate) unusual: BTreeSet<Digest>,
     pub(crate) files: Vec<FileFacts>,
 }
 
@@ -112,7 +114,7 @@ impl FactCache {
     }
 
     /// Stores the facts about a file that passes. If its release is not settled, removes the file's earlier facts instead.
-    pub(crate) fn store(&self, package: &Purl, names: &Names, facts: FileFacts) {
+    pub(crate) fn store(&self, package: &Purl, listed: &CheckedRelease, facts: FileFacts) {
         if !self.is_valid(&facts, facts.inspected_at) {
             self.forget(package, &facts.chosen);
             return;
@@ -121,7 +123,8 @@ impl FactCache {
             let still_holds = |file: &FileFacts| file.upgraded_from != facts.upgraded_from && file.artifact == facts.artifact;
             release.files.retain(|file| file.chosen != facts.chosen || still_holds(file));
             release.files.push(facts);
-            release.names.clone_from(names);
+            release.names.clone_from(&listed.names);
+            release.unusual.clone_from(&listed.unusual);
         });
     }
 
@@ -294,7 +297,7 @@ mod tests {
             (None, Some("c0ffee"), [true, false, false, false]),
             (Some(13), Some("c0ffee"), [false; 4]),
         ] {
-            stored.store(&package(), &Names::new(), facts(age_days, commit));
+            stored.store(&package(), &CheckedRelease::default(), facts(age_days, commit));
             let is_reused = |hours| !stored.recall(&package(), now().plus(Duration::from_hours(hours))).files.is_empty();
             assert_eq!([0, 2, 29 * 24, 31 * 24].map(is_reused), expected, "{age_days:?} {commit:?}");
         }
@@ -305,7 +308,7 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let cache = Cache::open(dir.path()).unwrap();
         let facts = facts(Some(20), Some("c0ffee"));
-        fact_cache(&cache, 14).store(&package(), &Names::new(), facts.clone());
+        fact_cache(&cache, 14).store(&package(), &CheckedRelease::default(), facts.clone());
         let later = now().plus(DAY * 10);
         assert!(fact_cache(&cache, 14).recall(&package(), later).files == [facts]);
         assert!(fact_cache(&cache, 25).recall(&package(), later).files.is_empty());

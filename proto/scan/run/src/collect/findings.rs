@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use quorate_inspect::Inspection;
-use quorate_inspect::inspector::changes::FileStatus;
 use quorate_lockfile::target::Names;
 use quorate_proto::account::{Account, Report};
 use quorate_proto::result::{Outcome, RebuildResult, SignatureState, Source};
@@ -15,6 +14,7 @@ use quorate_tally::conclusion::{Caveat, Conclusion};
 use serde::{Deserialize, Serialize};
 
 use super::code::CheckedCode;
+use super::proof;
 use crate::work::failure::Failure;
 
 /// The name under which the result of a rebuild says why a bundle's differences are no finding.
@@ -28,6 +28,9 @@ pub type Findings = BTreeMap<Purl, CheckedRelease>;
 pub struct CheckedRelease {
     /// The names of the release's files, if the registry was asked to list them.
     pub names: Names,
+    /// Those of them that count on every machine, because they arrived late or had no counterpart in the previous release.
+    #[serde(skip)]
+    pub(crate) unusual: BTreeSet<Digest>,
     /// The files that have a result.
     pub files: Vec<CheckedFile>,
     /// The error that stopped the latest check before all files had a result.
@@ -81,7 +84,7 @@ pub(crate) enum Method {
 impl CheckedRelease {
     /// Describes a release with the results of rebuilds.
     pub const fn new(names: Names, files: Vec<CheckedFile>, failure: Option<Failure>) -> Self {
-        Self { names, files, failure, inspections: 0 }
+        Self { names, unusual: BTreeSet::new(), files, failure, inspections: 0 }
     }
 
     /// Returns the source that this machine has found for the release, if any.
@@ -124,7 +127,12 @@ impl CheckedFile {
     }
 
     pub(crate) fn has_unchecked_code(&self) -> bool {
-        !self.conclusion.state.is_verified() && self.code.as_ref().is_none_or(|code| code.worst.status() >= FileStatus::Unchecked)
+        proof::of_file(self).is_err()
+    }
+
+    /// Returns whether the conclusion is a quorum's, and only says that their rebuilds have neither verified nor flagged the file.
+    pub(crate) fn is_undecided_by_others(&self) -> bool {
+        self.evidence.is_none() && !self.conclusion.state.is_verified() && !is_against(&self.conclusion)
     }
 }
 
@@ -169,11 +177,14 @@ pub(crate) fn conclusions(files: &[CheckedFile]) -> Vec<Conclusion> {
     files.iter().map(|file| file.conclusion.clone()).collect()
 }
 
-/// Merges two lists into one result for each file. The conclusion in `given` is preferred, unless only the one in `own` flags the file.
+/// Merges two lists into one result for each file. The conclusion in `given` is preferred, unless only the one in `own` flags the file, or
+/// the given one is undecided and no graver.
 pub(crate) fn merged(mut given: Vec<CheckedFile>, own: Vec<CheckedFile>) -> Vec<CheckedFile> {
+    let gravity = |file: &CheckedFile| (file.conclusion.details.caveat, file.conclusion.details.departure);
     for own in own {
         match given.iter_mut().find(|given| given.conclusion.artifact == own.conclusion.artifact) {
             Some(given) if is_against(&own.conclusion) && !is_against(&given.conclusion) => *given = own,
+            Some(given) if given.is_undecided_by_others() && gravity(&own) >= gravity(given) => *given = own,
             Some(given) => *given = CheckedFile { conclusion: given.conclusion.clone(), ..own },
             None => given.push(own),
         }

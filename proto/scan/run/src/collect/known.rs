@@ -35,6 +35,8 @@ pub struct KnownProject {
     replaced: BTreeMap<Purl, String>,
     /// For each action, the earliest time that a quorum has signed or at which the project pinned it.
     known_since: BTreeMap<Digest, Timestamp>,
+    /// Whether a release's unusual files count, because the user has not said which platforms install the project.
+    pub(crate) counts_unusual_files: bool,
 }
 
 impl KnownProject {
@@ -50,7 +52,7 @@ impl KnownProject {
             (package, CheckedRelease { files, ..CheckedRelease::default() })
         };
         let given = project.packages().into_keys().map(of_network).collect();
-        Ok(Self { replaced: project.replaced_versions(), project, network, given, doubtful_pins, known_since })
+        Ok(Self { replaced: project.replaced_versions(), project, network, given, doubtful_pins, known_since, counts_unusual_files: false })
     }
 
     /// Adds the results of earlier rebuilds on this machine to the existing verdicts.
@@ -79,8 +81,26 @@ impl KnownProject {
 
     /// Returns the digests of a release's files that already have a verdict.
     pub fn given_digests(&self, package: &Purl) -> BTreeSet<Digest> {
-        let artifacts = self.given.get(package).into_iter().flat_map(|release| &release.files).map(|file| &file.conclusion.artifact);
-        artifacts.filter(|artifact| artifact.slot.is_of(package)).map(|artifact| artifact.digest).collect()
+        self.given_files(package).map(CheckedFile::digest).collect()
+    }
+
+    /// Returns those of the [given digests](Self::given_digests) whose verdict replaces a source comparison on this machine.
+    pub(crate) fn decided_digests(&self, package: &Purl) -> BTreeSet<Digest> {
+        self.given_files(package).filter(|file| !file.is_undecided_by_others()).map(CheckedFile::digest).collect()
+    }
+
+    fn given_files(&self, package: &Purl) -> impl Iterator<Item = &CheckedFile> {
+        let files = self.given.get(package).into_iter().flat_map(|release| &release.files);
+        files.filter(move |file| file.conclusion.artifact.slot.is_of(package))
+    }
+
+    /// Splits the files of an entry into those that count and the others. `release` is what is known about its release.
+    pub(crate) fn choice(&self, entry: &Entry, known: &[Conclusion], release: &CheckedRelease) -> Choice {
+        let mut choice = self.project.choice(entry, known, &release.names);
+        for digest in release.unusual.iter().filter(|_| self.counts_unusual_files && !choice.is_left_out) {
+            choice.installed.extend(choice.apart.remove(digest).map(|_| *digest));
+        }
+        choice
     }
 
     /// Merges the existing verdicts on a release with `own`, the results of the current run.
@@ -147,12 +167,12 @@ impl KnownProject {
         facts.public_since = Some(public_since);
         facts.unchecked_since = (self.unchecked_code_waits() && file.has_unchecked_code()).then_some(unchecked_since);
         facts.signals = file.signals().iter().map(|signal| signal.kind).collect();
+        // If the conclusion comes from the network, so do the kinds of its risk signals.
+        if file.evidence.is_none() || self.network.has_rebuild_verdict(package, file.digest()) {
+            facts.signals.extend(self.network.signals_of(package, conclusion).unwrap_or_default());
+        }
         if conclusion.details.departure.is_some() && facts.signals.is_empty() {
             facts.signals.insert(DepartureKind::Unknown);
-        }
-        // If the conclusion comes from the network, so do the kinds of its risk signals.
-        if let Some(signals) = self.network.signals_of(package, conclusion).filter(|_| file.evidence.is_none()) {
-            facts.signals = signals;
         }
         facts
     }

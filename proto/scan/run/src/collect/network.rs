@@ -12,6 +12,7 @@ use anyhow::Context as _;
 use quorate_lockfile::Entry;
 use quorate_lockfile::target::Choice;
 use quorate_proto::account::{self, Account};
+use quorate_proto::result::SourceKind;
 use quorate_proto::track_record::{DepartureKind, Weight};
 use quorate_proto::{ArtifactId, ArtifactSlot, Digest, Purl, Timestamp};
 use quorate_report::text::{count, plain};
@@ -100,17 +101,28 @@ impl Network {
     }
 
     fn insert(&mut self, package: Purl, mut known: KnownRelease) {
-        // A conclusion replaces a check on this machine if enough operators have examined the file, or if it flags the file.
-        let is_decisive = |file: &Conclusion| file.state.is_seen() || is_against(file);
+        // A conclusion counts if it flags the file, or if enough operators have examined the file and could tell anything about it.
+        let is_informed = |file: &Conclusion| {
+            let has_remark = file.details.caveat.is_some() || file.details.departure.is_some();
+            file.state.is_verified() || has_remark || self.may_stand_in(file.details.sources.contains(&SourceKind::Git))
+        };
+        let is_decisive = |file: &Conclusion| (file.state.is_seen() && is_informed(file)) || is_against(file);
         known.conclusions.retain(|file| is_decisive(file) && !known.comparisons.iter().any(|compared| compared.supersedes(file)));
         self.releases.insert(package, known);
+    }
+
+    /// Returns whether evidence that cannot replace a comparison on this machine counts if that comparison fails.
+    ///
+    /// All evidence of a pack does, because a pack is meant to work offline.
+    fn may_stand_in(&self, has_commit: bool) -> bool {
+        has_commit || self.source() == Some(NetworkSource::Pack)
     }
 
     pub(crate) fn source(&self) -> Option<NetworkSource> {
         self.check.as_ref().map(|check| check.source)
     }
 
-    /// Returns the release's verdicts from rebuilds that replace a check on this machine.
+    /// Returns the release's verdicts from rebuilds that count.
     pub(crate) fn conclusions(&self, package: &Purl) -> &[Conclusion] {
         self.releases.get(package).map_or(&[], |known| &known.conclusions)
     }
@@ -135,11 +147,16 @@ impl Network {
 
     /// Returns the release's files that a quorum has compared with a commit, and found nothing in. There are none if an operator objects to
     /// one of its files, because whoever changed that file could have changed the others too.
-    pub(crate) fn undisputed(&self, package: &Purl) -> Vec<&ComparisonVerdict> {
+    ///
+    /// If `is_last_resort`, the comparison on this machine has failed, and those of earlier versions of Quorate count too.
+    pub(crate) fn undisputed(&self, package: &Purl, is_last_resort: bool) -> Vec<&ComparisonVerdict> {
         if self.has_objection(package) {
             return Vec::new();
         }
-        self.comparisons(package).iter().filter(|verdict| verdict.is_conclusive && verdict.undisputed().is_some()).collect()
+        let counts = |verdict: &ComparisonVerdict, answer| {
+            verdict.is_conclusive || (is_last_resort && self.may_stand_in(answer == ComparisonAnswer::Checked))
+        };
+        self.comparisons(package).iter().filter(|verdict| verdict.undisputed().is_some_and(|answer| counts(verdict, answer))).collect()
     }
 
     /// Returns the finding if a quorum of comparisons has flagged a file that may be installed, and this machine has found nothing in that

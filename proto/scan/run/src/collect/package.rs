@@ -110,7 +110,7 @@ impl<'a> PackageFacts<'a> {
     pub(super) fn of(item: &'a Item, release: CheckedRelease, sources: Sources<'_>) -> Self {
         let Item { file, entry } = item;
         let project = &sources.known.project;
-        let choice = project.choice(entry, &conclusions(&release.files), &release.names);
+        let choice = sources.known.choice(entry, &conclusions(&release.files), &release);
         let mut files = with_settings(release.files, entry, project);
         let imported = sources.imported.apply(entry, &mut files);
         let known = conclusions(&files);

@@ -3,11 +3,13 @@
 use std::path::Path;
 
 use quorate_inspect::inspector::changes::{FileOrigin, FileStatus};
+use quorate_report::advice::Decision;
 use quorate_report::{AcceptedBy, Assessment, CodeEvidence, FailedHost, Outcome, RowState, Signal, SignalStrength};
 use quorate_tally::State;
 
 use super::{files, next_steps, sentences};
 use crate::collect::findings::CheckedFile;
+use crate::collect::proof;
 use crate::decide::Decided;
 use crate::select::project::Project;
 use crate::settings::accepted;
@@ -23,8 +25,11 @@ pub(super) fn of(decided: &Decided<'_>, project: &Project, baseline: Option<&Pat
     let worst = worst.filter(|_| matches!(result.state(), RowState::Verdict(_)));
     assessment.evidence = worst.map(evidence);
     assessment.unchecked_kind = worst.filter(|file| evidence(file) == CodeEvidence::Unchecked).and_then(unchecked_kind);
-    if facts.entry().patched && assessment.evidence.is_some_and(|evidence| evidence <= CodeEvidence::Unchecked) {
-        assessment.evidence = Some(CodeEvidence::Unchecked);
+    assessment.missing_proof = proof::of_package(facts, result).err().filter(|_| decided.decision != Decision::Skipped);
+    if assessment.missing_proof.is_some() {
+        assessment.evidence = assessment.evidence.map(|evidence| evidence.max(CodeEvidence::Unchecked));
+    }
+    if facts.entry().patched && assessment.evidence == Some(CodeEvidence::Unchecked) {
         assessment.unchecked_kind = Some("patched");
     }
     for signal in facts.files.iter().flat_map(CheckedFile::signals) {
@@ -77,8 +82,7 @@ fn evidence(file: &CheckedFile) -> CodeEvidence {
         state if state.is_verified() => CodeEvidence::Rebuilt,
         State::Suspect | State::Contested => CodeEvidence::Unexplained,
         _ if status == Some(FileStatus::Unexplained) => CodeEvidence::Unexplained,
-        _ if file.has_unchecked_code() => CodeEvidence::Unchecked,
-        _ => CodeEvidence::Checked,
+        _ => proof::of_file(file).map_or(CodeEvidence::Unchecked, |_| CodeEvidence::Checked),
     }
 }
 
@@ -92,6 +96,7 @@ fn unchecked_kind(file: &CheckedFile) -> Option<&'static str> {
         _ if code.is_repository_unread => Some("repository not readable"),
         FileOrigin::Compiled if file.is_action() => Some("image"),
         FileOrigin::Compiled => Some("compiled"),
+        FileOrigin::Incomplete => Some("lacks a module"),
         FileOrigin::NoCommit => Some("no commit"),
         _ => None,
     }

@@ -1,5 +1,6 @@
 //! The members `review` and `look` of a row: a package's risk signals, its commits, and the diffs that no source explains.
 
+use quorate_inspect::inspector::changes::FileOrigin;
 use quorate_inspect::registry::go::{UNREAD_HISTORY, has_unread_history};
 use quorate_proto::account::{MemberDiff, Report};
 use quorate_proto::result::Outcome as Built;
@@ -37,7 +38,8 @@ pub(super) fn look(decided: &Decided<'_>) -> Option<Look> {
     let of_file = |file: &CheckedFile| {
         let look = Look::of(file.evidence.as_ref().filter(|evidence| evidence.method == Method::Comparison)?.account.as_ref()?);
         // The signed comparison does not list the files that were only tolerated.
-        Some(if look == Look::Source && file.has_unchecked_code() { Look::Generated } else { look })
+        let only_lacks_code = file.code.as_ref().is_some_and(|code| code.worst == FileOrigin::Incomplete);
+        Some(if look == Look::Source && file.has_unchecked_code() && !only_lacks_code { Look::Generated } else { look })
     };
     decided.facts.files.iter().filter_map(of_file).max().filter(|_| decided.result.state().is_undecided())
 }

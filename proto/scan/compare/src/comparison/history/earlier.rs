@@ -3,10 +3,13 @@
 use std::cmp::Ordering;
 
 use quorate_proto::version::list_order;
+use quorate_rules::contents::Contents;
 use quorate_rules::judge::source_status::CommitMatch;
 use quorate_rules::origins::commit_files::CommitFiles;
 use quorate_rules::releases::baseline::Baseline;
+use quorate_rules::releases::{ONE_UPLOAD, has_same_code};
 use quorate_rules::signals::package::source::Prereleases;
+use quorate_rules::signals::settled::has_new_script;
 
 use super::{Listing, ReleaseHistory, has};
 use crate::comparison::contents_of;
@@ -57,6 +60,26 @@ impl ReleaseHistory {
         let order = self.artifact.release.package.version_order();
         let pinned = self.context.pinned.as_deref().filter(|pinned| list_order(order, pinned, previous).is_lt())?;
         self.releases.others.iter().find(|other| list_order(order, &other.version, pinned).is_eq())
+    }
+
+    /// Returns a much older release, if it lacks a script that `published` runs at installation or start-up.
+    pub(crate) async fn anchor_without_scripts(&self, published: &Contents) -> Result<Option<&Listing>, InspectError> {
+        for anchor in self.releases.anchors(self.at()).into_iter().filter(|_| published.has_script()) {
+            if let Some(artifact) = self.download(anchor).await? {
+                return Ok(has_new_script(published, &contents_of(&artifact).await?).then_some(anchor));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Returns the name of the release's original file for the same machines, if `published` arrived later and has other code.
+    pub(crate) async fn replaced_file(&self, published: &Contents) -> Result<Option<String>, InspectError> {
+        let is_original = |other: &&Listing| other.published_at.zip(self.at()).is_some_and(|(own, at)| own.plus(ONE_UPLOAD) < at);
+        let Some(sibling) = self.releases.others.iter().filter(|other| other.order.is_eq()).find(is_original) else { return Ok(None) };
+        let Some(artifact) = self.download(sibling).await? else { return Ok(None) };
+        let original = contents_of(&artifact).await?;
+        let machines = |file: &Contents| (file.has_top_folder, self.artifact.packaging.platform(&file.file));
+        Ok((machines(&original) == machines(published) && !has_same_code(&original, published)).then_some(original.file))
     }
 
     /// Returns `release` with its commit, or nothing if the package's repository has none for it.

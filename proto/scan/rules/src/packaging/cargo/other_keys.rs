@@ -11,8 +11,8 @@ use toml::{Table, Value};
 use super::{DEPENDENCIES, package};
 
 /// The known tables at the top level, and in a `[target]` table.
-const TABLES: [&str; 10] =
-    ["badges", "bench", "bin", "dev-dependencies", "dev_dependencies", "example", "features", "hints", "lints", "test"];
+const TABLES: [&str; 11] =
+    ["badges", "bench", "bin", "dev-dependencies", "dev_dependencies", "example", "features", "hints", "lints", "profile", "test"];
 
 const PACKAGE: [&str; 25] = [
     "authors",
@@ -130,7 +130,8 @@ mod tests {
         let committed =
             "[package]\nname = 'a-b'\nversion.workspace = true\nlinks = 'z'\n[dependencies]\nc = { path = '../c' }\n[workspace]";
         let published = "[package]\nname = 'a-b'\nversion = '1.0.0'\nlinks = 'z'\nbuild = false\nautolib = false\n\
-                         [lib]\nname = 'a_b'\npath = 'src/lib.rs'\n[dependencies.c]\nversion = '1'\n[[test]]\nname = 't'";
+                         [lib]\nname = 'a_b'\npath = 'src/lib.rs'\n[dependencies.c]\nversion = '1'\n[[test]]\nname = 't'\n\
+                         [profile.release]\ndebug = 2";
         assert_eq!(beyond(committed, published), [""; 0]);
     }
 

@@ -42,6 +42,22 @@ const DESCRIPTIVE: [&str; 26] = [
 /// Further keys whose removal changes what is installed or loaded.
 const ACTED_ON: [&str; 4] = ["bin", "config", "peerDependenciesMeta", "type"];
 
+/// Keys that release tools add or change, and that cannot make any tool run code that the package would not run without them.
+const HARMLESS: [&str; 12] = [
+    "bundleDependencies",
+    "bundledDependencies",
+    "cpu",
+    "engines",
+    "gypfile",
+    "libc",
+    "licenses",
+    "man",
+    "os",
+    "peerDependenciesMeta",
+    "sideEffects",
+    "type",
+];
+
 /// The settings of a committed `package.json`.
 #[derive(Debug)]
 pub(super) struct CommittedSettings {
@@ -85,6 +101,14 @@ impl CommittedSettings {
         let mut keys = differing_keys(&published, &self.own);
         keys.retain(|key| published.get(key).map_or(!may_be_removed(key), |value| self.replacements.get(key) != Some(value)));
         keys
+    }
+
+    /// Returns the keys that the `published` manifest adds or changes, and that are neither compared as fields nor harmless.
+    pub(super) fn unknown(&self, published: &[u8]) -> BTreeSet<String> {
+        let known = [&DEPENDENCIES[..], &ENTRY_POINTS, &HARMLESS, &["bin", "directories"]].concat();
+        let is_known = |key: &str| known.contains(&key) || key.split_once('.').is_some_and(|(table, _)| DEPENDENCIES.contains(&table));
+        let is_committed = |key: &String, value: &String| [&self.own, &self.replacements].iter().any(|own| own.get(key) == Some(value));
+        of(published).into_iter().filter(|(key, value)| !is_known(key) && !is_committed(key, value)).map(|(key, _)| key).collect()
     }
 }
 

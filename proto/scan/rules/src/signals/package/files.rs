@@ -10,6 +10,7 @@ use quorate_proto::account::Effect;
 use quorate_proto::track_record::{Departure, DepartureKind, Weight};
 
 use super::{ReleaseComparison, weight};
+use crate::capability::aside_marker;
 use crate::contents::file_kinds::{extension, is_machine_code, names_a_platform};
 use crate::contents::vocabulary::words;
 use crate::contents::{Contents, PackageFile, REGISTRY_ENTRY};
@@ -63,9 +64,10 @@ impl<'a> ReleaseComparison<'a> {
         found.extend(stray.iter().map(about(Weight::Notable, DepartureKind::StrayMember)));
         found.extend(unexplained.difference(&stray).map(about(Weight::Downgraded, DepartureKind::UnexplainedMember)));
         found.extend(self.origins.open.iter().filter_map(|open| self.of_field(open, changes)));
-        if !changes.has_changed_build() || !self.evidence.tree.is_versioned {
-            found.extend(self.removed().map(|path| Departure::new(Weight::Downgraded, DepartureKind::RemovedMember).about(path)));
-        }
+        let may_be_excluded = changes.has_changed_build() && self.evidence.tree.is_versioned;
+        // Projects often stop publishing their tests and benchmarks.
+        let removed = self.removed().filter(|path| !may_be_excluded || aside_marker(path).is_none());
+        found.extend(removed.map(|path| Departure::new(weight(may_be_excluded), DepartureKind::RemovedMember).about(path)));
         found
     }
 

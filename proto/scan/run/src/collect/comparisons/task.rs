@@ -9,7 +9,6 @@ use std::time::Duration;
 
 use quorate_inspect::Inspector;
 use quorate_lockfile::Entry;
-use quorate_lockfile::target::Names;
 use quorate_proto::account::Account;
 use quorate_proto::{Digest, FileName, Purl};
 use quorate_registries::cache::Cache;
@@ -37,6 +36,8 @@ pub(super) struct Task {
     pub(super) package: Purl,
     /// All entries of dependency files that name the release.
     pub(super) entries: Vec<Entry>,
+    /// Whether the release's comparison on this machine has failed already.
+    pub(super) has_failed: bool,
 }
 
 impl Task {
@@ -45,7 +46,7 @@ impl Task {
     /// Such a verdict comes from a coordinator, from the offline verdict database or from an earlier rebuild.
     pub(super) fn has_verdicts(&self) -> bool {
         let known = self.known.conclusions(&self.package, Vec::new());
-        self.is_given(&self.installed(&Names::default()))
+        self.is_given(&self.installed(&CheckedRelease::default()))
             && !files::may_have_unpinned(&self.entries)
             && !self.known.lacks_bytes(&self.package, &known, &self.cache)
     }
@@ -63,14 +64,14 @@ impl Task {
 
     async fn compare_files(&self, release: &mut CheckedRelease) -> anyhow::Result<()> {
         let stored = self.stored_facts();
-        for file in self.choose_files(&mut release.names).await? {
+        for file in self.choose_files(release).await? {
             if let Some(checked) = self.recall_file(&stored, &file, &release.names).await {
                 release.files.push(checked);
                 continue;
             }
             release.inspections += 1;
             match self.inspect(&file, release).await.inspect_err(|_| self.facts.forget(&self.package, &file))? {
-                Some(facts) if self.passing(&facts).is_some() => self.facts.store(&self.package, &release.names, facts),
+                Some(facts) if self.passing(&facts).is_some() => self.facts.store(&self.package, release, facts),
                 _ => self.facts.forget(&self.package, &file),
             }
         }
@@ -103,28 +104,32 @@ impl Task {
         Upgrade { inspector, cache: &self.cache, known: &self.known, package: &self.package }
     }
 
-    /// Chooses the files that would be installed and have no verdict yet. Fills in `names` if the registry is asked for its list.
-    async fn choose_files(&self, names: &mut Names) -> anyhow::Result<Vec<ChosenFile>> {
+    /// Chooses the files that would be installed and have no verdict yet. If the registry is asked for its list, `release` gets it.
+    async fn choose_files(&self, release: &mut CheckedRelease) -> anyhow::Result<Vec<ChosenFile>> {
         if let Some(chosen) = files::without_index(&self.package, &self.entries)? {
             return Ok(chosen);
         }
-        self.choose_listed(self.inspector.python_files(&self.package).await?, names)
+        let listed = self.inspector.python_files(&self.package).await?;
+        if !listed.is_empty() {
+            release.unusual = self.inspector.unusual_python_files(&self.package).await?;
+        }
+        self.choose_listed(listed, release)
     }
 
-    /// Chooses among the files that a Python index has `listed`, and fills in their `names`.
-    fn choose_listed(&self, listed: Vec<(FileName, Digest)>, names: &mut Names) -> anyhow::Result<Vec<ChosenFile>> {
-        *names = listed.iter().map(|(name, digest)| (*digest, name.to_string())).collect();
-        Ok(files::among_listed(listed, &self.entries, &self.installed(names), |digests| self.is_given(digests))?)
+    /// Chooses among the files that a Python index has `listed`, and adds their names to `release`.
+    fn choose_listed(&self, listed: Vec<(FileName, Digest)>, release: &mut CheckedRelease) -> anyhow::Result<Vec<ChosenFile>> {
+        release.names = listed.iter().map(|(name, digest)| (*digest, name.to_string())).collect();
+        Ok(files::among_listed(listed, &self.entries, &self.installed(release), |digests| self.is_given(digests))?)
     }
 
-    fn installed(&self, names: &Names) -> BTreeSet<Digest> {
+    fn installed(&self, release: &CheckedRelease) -> BTreeSet<Digest> {
         let known = self.known.conclusions(&self.package, Vec::new());
-        files::installed(&self.entries, |entry| self.known.project.choice(entry, &known, names))
+        files::installed(&self.entries, |entry| self.known.choice(entry, &known, release))
     }
 
     /// Returns whether every file in `pinned` already has a verdict. If `pinned` is empty, a verdict on any file of the release is enough.
     fn is_given(&self, pinned: &BTreeSet<Digest>) -> bool {
-        let given = self.known.given_digests(&self.package);
+        let given = self.known.decided_digests(&self.package);
         !given.is_empty() && pinned.is_subset(&given)
     }
 

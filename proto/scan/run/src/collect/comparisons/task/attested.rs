@@ -8,9 +8,9 @@ use std::sync::Arc;
 
 use anyhow::Context as _;
 use quorate_inspect::inspector::changes::FileOrigin;
-use quorate_lockfile::target::Names;
 use quorate_proto::Digest;
 use quorate_proto::track_record::Weight;
+use quorate_report::NetworkSource;
 use quorate_report::text::count;
 use quorate_tally::comparisons::{ComparisonAnswer, ComparisonVerdict};
 use quorate_tally::conclusion::{Conclusion, Details};
@@ -49,33 +49,34 @@ impl Task {
     }
 
     fn may_be_attested(&self) -> bool {
-        !self.undisputed().is_empty() || !self.known.network.conclusions(&self.package).is_empty()
+        !self.undisputed().is_empty() || !(self.has_failed || self.known.network.conclusions(&self.package).is_empty())
     }
 
     /// Returns the comparisons that may replace an inspection. There are none if the user wants every package inspected in full.
     fn undisputed(&self) -> Vec<&ComparisonVerdict> {
-        if self.known.project.standards.settled_before().is_some() { self.known.network.undisputed(&self.package) } else { Vec::new() }
+        let may_replace = self.known.project.standards.settled_before().is_some();
+        if may_replace { self.known.network.undisputed(&self.package, self.has_failed) } else { Vec::new() }
     }
 
     async fn attested_release(&self) -> Option<CheckedRelease> {
         let mut release = CheckedRelease::default();
         let verdicts = self.undisputed();
-        let given = self.known.given_digests(&self.package);
-        for digest in self.installed_digests(&verdicts, &given, &mut release.names).await?.difference(&given) {
+        let given = self.known.decided_digests(&self.package);
+        for digest in self.installed_digests(&verdicts, &given, &mut release).await?.difference(&given) {
             let verdict = verdicts.iter().find(|verdict| verdict.artifact.digest == *digest)?;
             release.files.push(self.attested_file(verdict)?);
         }
         Some(release)
     }
 
-    /// Returns the digests of the files that would be installed, or `None` if one of them is not known. Fills in the `names` of Python files.
+    /// Returns the digests of the files that would be installed, or `None` if one of them is not known. `release` gets the names of Python files.
     ///
     /// `given` are the files that have a verdict from rebuilds.
     async fn installed_digests(
         &self,
         verdicts: &[&ComparisonVerdict],
         given: &BTreeSet<Digest>,
-        names: &mut Names,
+        release: &mut CheckedRelease,
     ) -> Option<BTreeSet<Digest>> {
         if let Some(chosen) = files::without_index(&self.package, &self.entries).ok()? {
             let mut digests = BTreeSet::new();
@@ -84,13 +85,21 @@ impl Task {
             }
             return Some(digests);
         }
-        *names = verdicts.iter().map(|verdict| (verdict.artifact.digest, verdict.artifact.slot.file.to_string())).collect();
-        let is_known = |digest: &Digest| given.contains(digest) || names.iter().any(|(known, _)| known == digest);
-        // Only the index knows the names of the other pinned files, and whether the release has gained a file.
-        if files::may_have_unpinned(&self.entries) || !self.installed(names).iter().all(is_known) {
-            self.choose_files(names).await.ok()?;
+        release.names = verdicts.iter().map(|verdict| (verdict.artifact.digest, verdict.artifact.slot.file.to_string())).collect();
+        let is_known = |digest: &Digest| given.contains(digest) || verdicts.iter().any(|verdict| verdict.artifact.digest == *digest);
+        // Only the index knows the names of the other pinned files, whether one is unusual, and whether the release has gained a file.
+        let may_be_unusual = self.other_wheels(release).iter().any(|digest| !is_known(digest));
+        if files::may_have_unpinned(&self.entries) || !self.installed(release).iter().all(is_known) || may_be_unusual {
+            self.choose_files(release).await.ok()?;
         }
-        Some(self.installed(names)).filter(|installed| !installed.is_empty())
+        Some(self.installed(release)).filter(|installed| !installed.is_empty())
+    }
+
+    /// Returns the pinned files that may be wheels for other machines. There are none with a pack, because it is meant to work offline.
+    fn other_wheels(&self, release: &CheckedRelease) -> Vec<Digest> {
+        let may_count = self.known.counts_unusual_files && self.known.network.source() == Some(NetworkSource::Network);
+        let apart = self.entries.iter().filter(|_| may_count).flat_map(|entry| self.known.choice(entry, &[], release).apart);
+        apart.filter(|(_, name)| name.as_ref().is_none_or(|name| !name.ends_with(".tar.gz"))).map(|(digest, _)| digest).collect()
     }
 
     async fn installed_digest(&self, file: ChosenFile, verdicts: &[&ComparisonVerdict], given: &BTreeSet<Digest>) -> Option<Digest> {

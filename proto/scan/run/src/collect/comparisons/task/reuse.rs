@@ -43,7 +43,8 @@ impl Task {
         let chosen = if let Some(chosen) = files::without_index(&self.package, &self.entries).ok()? {
             chosen
         } else {
-            self.choose_from_stored_list(&stored.names, &mut release.names)?
+            release.unusual.clone_from(&stored.unusual);
+            self.choose_from_stored_list(&stored.names, &mut release)?
         };
         for file in chosen {
             let facts = self.find(&stored, &file).filter(|facts| self.pin_match(facts, &release.names) == PinMatch::Same)?;
@@ -66,13 +67,13 @@ impl Task {
 
     /// Chooses among the files that a Python index listed earlier. A release can gain files at any time, so the `stored` list is only used
     /// if it has every file that the dependency files allow.
-    fn choose_from_stored_list(&self, stored: &Names, names: &mut Names) -> Option<Vec<ChosenFile>> {
+    fn choose_from_stored_list(&self, stored: &Names, release: &mut CheckedRelease) -> Option<Vec<ChosenFile>> {
         let digests: BTreeSet<_> = stored.iter().map(|(digest, _)| *digest).collect();
         if !self.entries.iter().map(Entry::sha256).all(|pinned| !pinned.is_empty() && pinned.is_subset(&digests)) {
             return None;
         }
         let listed = stored.iter().map(|(digest, name)| Some((name.parse().ok()?, *digest))).collect::<Option<_>>()?;
-        self.choose_listed(listed, names).ok()
+        self.choose_listed(listed, release).ok()
     }
 
     fn find<'s>(&self, stored: &'s ReleaseFacts, file: &ChosenFile) -> Option<&'s FileFacts> {

@@ -1,0 +1,97 @@
+//! Collects the risk signals that a comparison with the previous release cannot show, because the uploader may have written that too.
+
+use quorate_proto::track_record::{Departure, DepartureKind};
+use quorate_rules::signals::package::{Backing, EarlierReleases, Reference};
+use quorate_rules::signals::{Observations, detect, proofs};
+
+use super::Package;
+use crate::comparison::SourceComparison;
+use crate::comparison::depth::Depth;
+use crate::comparison::history::Listing;
+use crate::error::InspectError;
+
+/// The result of a comparison with one older release.
+#[derive(Default)]
+struct SinceBase {
+    signals: Vec<Departure>,
+    /// Whether the release's commit is outside the branch of that release.
+    is_off_branch: bool,
+}
+
+impl SourceComparison {
+    pub(super) fn missing_proofs(&self) -> Vec<Departure> {
+        self.with_evidence(None, |evidence| proofs::missing(evidence, &self.structure))
+    }
+}
+
+impl Package<'_> {
+    /// Returns all of these signals. `previous` is the previous release's version, and `has_commit` says whether its commit was found.
+    pub(super) async fn further_signals(&self, previous: Option<&str>, has_commit: bool) -> Result<Vec<Departure>, InspectError> {
+        let mut found = if self.files.is_verified { Vec::new() } else { Box::pin(self.signals_of_its_own(has_commit)).await? };
+        if let Some(previous) = previous {
+            found.extend(Box::pin(self.signals_since_pin(previous)).await?);
+            found.extend(Box::pin(self.scripts_from_other_branch(previous)).await?);
+        }
+        Ok(found)
+    }
+
+    async fn signals_of_its_own(&self, has_previous_commit: bool) -> Result<Vec<Departure>, InspectError> {
+        let comparison = self.comparison;
+        let SourceComparison { history, located, origins, published, .. } = comparison;
+        let mut found = comparison.missing_proofs();
+        if located.names_unread_repository() {
+            found.extend(detect(Observations::GoneRepository).departures);
+        }
+        let lacks_commit = comparison.versioned_commit().is_none() && !located.is_unread() && origins.has_open_code();
+        if lacks_commit && !has_previous_commit && Box::pin(history.has_only_lower_tags()).await? {
+            found.extend(detect(Observations::AfterTaggedReleases).departures);
+        }
+        if let Some(replaced) = Box::pin(history.replaced_file(published)).await? {
+            found.extend(detect(Observations::LateFile(&replaced)).departures);
+        }
+        Ok(found)
+    }
+
+    /// Returns the signals against the version that the project had pinned, if that is older than the `previous` release.
+    async fn signals_since_pin(&self, previous: &str) -> Result<Vec<Departure>, InspectError> {
+        let Some(pinned) = self.comparison.history.pinned_before(previous) else { return Ok(Vec::new()) };
+        let mut found = self.since(pinned).await?.signals;
+        // Files come and go over many releases. The comparison with the previous release reports the removed ones.
+        found.retain(|signal| signal.kind != DepartureKind::RemovedMember);
+        Ok(found)
+    }
+
+    /// Returns the signals for install scripts that were committed beside the branch of a much older release.
+    ///
+    /// The first release with such a script is a trust downgrade, so it must not make the script look usual in the next one.
+    async fn scripts_from_other_branch(&self, previous: &str) -> Result<Vec<Departure>, InspectError> {
+        let SourceComparison { history, published, .. } = self.comparison;
+        let anchor = if self.backing == Backing::None { None } else { history.anchor_without_scripts(published).await? };
+        let Some(anchor) = anchor.filter(|anchor| anchor.version != previous) else { return Ok(Vec::new()) };
+        let SinceBase { mut signals, is_off_branch } = self.since(anchor).await?;
+        // The comparison of a settled release reads no branches. Any signal makes the inspector repeat it with the whole history.
+        signals.retain(|signal| signal.kind.runs_unasked() && (is_off_branch || history.depth == Depth::Settled));
+        Ok(signals)
+    }
+
+    async fn since(&self, base: &Listing) -> Result<SinceBase, InspectError> {
+        let history = &self.comparison.history;
+        let mut package = Package { rebuilt_origins: self.rebuilt_origins.clone(), ..Package::of(self.comparison, self.files) };
+        let with_commit = Box::pin(history.with_commit(base)).await?;
+        let earlier = if let Some(release) = with_commit.first() {
+            if history.depth == Depth::AllSignals {
+                Box::pin(package.read_commits(&with_commit)).await?;
+            }
+            let previous = Box::pin(package.reference(&with_commit)).await?;
+            let source = package.source_facts(&with_commit, &previous).await?;
+            EarlierReleases::WithCommits { version: release.version.clone(), previous, older: None, source }
+        } else {
+            let Some(upload) = Box::pin(history.upload(base)).await? else { return Ok(SinceBase::default()) };
+            let previous = Reference::without_commit(upload.baseline);
+            EarlierReleases::WithoutCommits { version: upload.version, previous, founders: Vec::new(), has_lost_commit: false }
+        };
+        let facts = Box::pin(package.history(earlier, None)).await?;
+        let signals = package.with_upload(|upload| detect(Observations::Package(upload, &facts))).departures;
+        Ok(SinceBase { signals, is_off_branch: package.commits.is_off_branch() })
+    }
+}
