@@ -1,4 +1,4 @@
-"""Installs a release with the real npm, pip or cargo, and lists how the result differs from the release's commit."""
+"""Installs a release with the real npm, pnpm, pip, uv or cargo, and lists how the result differs from the release's commit."""
 
 import importlib.util
 import json
@@ -24,6 +24,8 @@ for distribution in importlib.metadata.distributions(path=[sys.argv[1]]):
         print(entry_point)
 print(importlib.import_module(sys.argv[2]).answer)
 """
+# The entries of `node_modules` in which npm and pnpm keep their own state.
+BOOKKEEPING = (".package-lock.json", ".modules.yaml", ".pnpm", ".package-map.json")
 
 
 @dataclass
@@ -35,11 +37,16 @@ class Installation:
 
 def find_toolchain() -> Path:
     """Requires all installers, and returns the directory of the real cargo, because rustup's proxy needs the user's home directory."""
-    missing = [program for program in ("node", "npm", "cargo", "rustc") if not shutil.which(program)]
+    missing = [program for program in ("node", "npm", "pnpm", "uv", "cargo", "rustc") if not shutil.which(program)]
     missing += [] if importlib.util.find_spec("pip") else [f"pip for {sys.executable}"]
     if missing:
-        raise SetupError(f"install the missing programs: {', '.join(missing)}")
+        raise SetupError(f"install the missing programs, as `tests/run properties` does: {', '.join(missing)}")
     return Path(subprocess.check_output(["rustc", "--print", "sysroot"], text=True).strip(), "bin")
+
+
+def installers_of(kind: Kind, *, is_locked: bool) -> list[str]:
+    """pnpm only resolves afresh, because it does not read npm's lock file."""
+    return {Kind.NPM: ["npm"] if is_locked else ["npm", "pnpm"], Kind.CRATE: ["cargo"]}.get(kind, ["pip", "uv"])
 
 
 def code_differences(release: Release, root: Path) -> list[str]:
@@ -73,6 +80,7 @@ class Installer:
             "TMPDIR": str(self.home / "tmp"),
             "PATH": f"{toolchain}{os.pathsep}{os.environ['PATH']}",
             "PIP_CONFIG_FILE": os.devnull,
+            "UV_HTTP_RETRIES": "0",
             "NODE_COMPILE_CACHE": str(run.work / "node-cache"),
             "npm_config_globalconfig": str(self.home / "no-npmrc"),
             MARKER_VARIABLE: str(self.marker),
@@ -81,10 +89,10 @@ class Installer:
     def execute(self, *command: str) -> subprocess.CompletedProcess[str]:
         return execute(list(command), self.project, self.environment)
 
-    def install(self, files: ProjectFiles, *, is_locked: bool) -> Installation:
+    def install(self, program: str, files: ProjectFiles, *, is_locked: bool) -> Installation:
         write_files(self.project, files)
-        install = {Kind.NPM: self.with_npm, Kind.CRATE: self.with_cargo}.get(self.release.kind, self.with_pip)
-        installation = install(is_locked=is_locked)
+        install = {Kind.NPM: self.for_node, Kind.CRATE: self.for_rust}.get(self.release.kind, self.for_python)
+        installation = install(program, is_locked=is_locked)
         if self.marker.exists():
             installation.differences.append("the payload ran")
         return installation
@@ -95,38 +103,44 @@ class Installer:
             differences.append(f"the probe prints {ended.stdout.strip()!r} and not {answer(self.release)}")
         return Installation(f"the package does not load: {ended.stderr}" if ended.returncode else "", differences)
 
-    def with_npm(self, *, is_locked: bool) -> Installation:
+    def for_node(self, program: str, *, is_locked: bool) -> Installation:
         name = self.release.name
         settings = [f"registry={self.host.url}/npm/", "audit=false", "fund=false", "update-notifier=false", "fetch-retries=0"]
         write_files(self.home, {".npmrc": "\n".join(settings)})
         if not is_locked:
             (self.project / "package-lock.json").unlink()
-        ended = self.execute("npm", "ci" if is_locked else "install")
+        # Only pnpm reads this file. It makes pnpm run scripts and take new releases, as npm does.
+        settings = ["dangerouslyAllowAllBuilds: true", "minimumReleaseAge: 0", "nodeLinker: hoisted", "updateNotifier: false"]
+        write_files(self.project, {"pnpm-workspace.yaml": "\n".join([*settings, "fetchRetries: 0"])})
+        ended = self.execute(program, "ci" if is_locked else "install")
         if ended.returncode:
-            return Installation(f"npm failed: {ended.stderr}")
+            return Installation(f"{program} failed: {ended.stderr}{ended.stdout}")
         modules = self.project / "node_modules"
-        others = sorted({path.name for path in modules.glob("*")} - {name, ".package-lock.json"})
+        others = sorted(path.name for path in modules.glob("*") if path.name != name and not path.name.startswith(BOOKKEEPING))
         differences = code_differences(self.release, modules / name) + [f"node_modules also has {other}" for other in others]
         return self.probed(differences, "node", "--print", f"require('{name}').answer")
 
-    def with_pip(self, *, is_locked: bool) -> Installation:
+    def for_python(self, program: str, *, is_locked: bool) -> Installation:
         release = self.release
         target = self.project / "site"
-        options = ["--no-build-isolation", "--no-cache-dir", "--no-compile", "--no-input", "--disable-pip-version-check", "--retries=0"]
-        options += [f"--index-url={self.host.url}/pypi/", "--trusted-host=127.0.0.2", f"--target={target}"]
+        commands = {
+            "pip": [sys.executable, "-m", "pip", "install", "--no-compile", "--no-input", "--disable-pip-version-check", "--retries=0"],
+            "uv": ["uv", "pip", "install", f"--python={sys.executable}"],
+        }
+        options = ["--no-build-isolation", "--no-cache-dir", f"--index-url={self.host.url}/pypi/", "--trusted-host=127.0.0.2"]
         requirement = "--requirement=requirements.txt" if is_locked else f"{release.name}=={release.version}"
-        ended = self.execute(sys.executable, "-m", "pip", "install", *options, requirement)
+        ended = self.execute(*commands[program], *options, f"--target={target}", requirement)
         if ended.returncode:
-            return Installation(f"pip failed: {ended.stderr}")
+            return Installation(f"{program} failed: {ended.stderr}")
         differences = code_differences(release, target) + [f"the program {path.name} is installed" for path in target.glob("bin/*")]
         return self.probed(differences, sys.executable, "-I", "-S", "-B", "-c", PYTHON_PROBE, str(target), release.name)
 
-    def with_cargo(self, *, is_locked: bool) -> Installation:
+    def for_rust(self, program: str, *, is_locked: bool) -> Installation:
         """Asks cargo what it would compile, which unpacks the crate and is much faster than compiling it."""
         write_files(self.home, {".cargo/config.toml": f'[registries.loopback]\nindex = "{cargo_source(self.host)}"\n[net]\nretry = 0\n'})
         if not is_locked:
             (self.project / "Cargo.lock").unlink()
-        ended = self.execute("cargo", "metadata", "--format-version=1", *(["--locked"] if is_locked else []))
+        ended = self.execute(program, "metadata", "--format-version=1", *(["--locked"] if is_locked else []))
         if ended.returncode:
             return Installation(f"cargo failed: {ended.stderr}")
         metadata = json.loads(ended.stdout)
