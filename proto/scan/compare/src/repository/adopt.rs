@@ -73,7 +73,8 @@ impl Head {
         let wanted: Vec<&str> = [commit.as_str()].into_iter().chain(tag.as_deref()).collect();
         // If even one blob is missing, git sends nothing. In that case, fetch again without blobs.
         if let Err(error) = self.repository.fetch_into(into, options, &wanted).await {
-            if error.is_temporary() {
+            // Each version of git has other words for that. If the cause was another one, the fetch below reports it.
+            if !matches!(error, GitError::Failed { .. }) {
                 return Err(error);
             }
             // A cached partial clone is missing only the blobs of other commits. Fetch this commit's blobs first, because `git archive`
