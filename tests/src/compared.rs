@@ -26,6 +26,14 @@ pub fn findings(status: CodeStatus) -> ComparisonFindings {
     ComparisonFindings::new(registry, Account { conclusion, commit: Some("1".repeat(40)), ..Account::default() }, files)
 }
 
+/// Returns findings as version 1 of the rules made them, without a commit. The test vectors of that version must not change.
+pub fn findings_by_first_rules(status: CodeStatus) -> ComparisonFindings {
+    let mut findings = findings(status);
+    findings.rules = None;
+    findings.account.commit = None;
+    findings
+}
+
 /// Signs findings as `node`, at a time in Unix seconds.
 pub fn signed(node: &Member, artifact: &ArtifactId, findings: ComparisonFindings, signed_at: i64) -> FeedItem {
     let builder = Builder { name: "quorate-node".to_owned(), version: "0.1.0".to_owned() };

@@ -15,19 +15,11 @@ use quorate_proto::source_comparison::{
 use quorate_proto::track_record::{DEPARTURES_LISTED_MAX, Departure, DepartureKind, Person, TrackRecord, Weight};
 use quorate_proto::verified::{FeedItem, RejectError, VerifiedStatement};
 use quorate_proto::{ArtifactId, Digest, OperatorId, Timestamp};
-use quorate_tests::compared::signed;
+use quorate_tests::compared::{findings_by_first_rules as findings, signed};
 use quorate_tests::{Member, SIGNED_AT, artifact, identical};
 use serde_json::{Value, json};
 
 const COMMIT: &str = "934813e4d421071a1b3db3973c02fe2721359a6e";
-
-/// Returns findings as version 1 of the rules made them, without a commit.
-fn findings(status: CodeStatus) -> ComparisonFindings {
-    let mut findings = quorate_tests::compared::findings(status);
-    findings.rules = None;
-    findings.account.commit = None;
-    findings
-}
 
 fn click() -> ArtifactId {
     artifact("click", "8.1.8", b"click")

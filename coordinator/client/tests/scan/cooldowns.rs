@@ -47,13 +47,14 @@ fn unchecked_changes_wait_48_hours_and_are_still_called_unchecked_afterwards() {
 }
 
 #[test]
-fn the_cooldown_of_an_unchecked_file_starts_when_its_bytes_were_first_published() {
+fn the_cooldown_of_an_unchecked_file_starts_when_its_bytes_were_first_published_unless_a_change_pins_them() {
     for (days_of_first_upload, expected) in [(3, 0), (1, 3)] {
         let mut world = bundle::pinned(&BUNDLE);
         bundle::release(&mut world, "1.3.0", &CHANGED_BUNDLE, days_of_first_upload);
         bundle::upgrade(&mut world, "1.3.1", &CHANGED_BUNDLE, 0);
+        assert_eq!(scan(&world, &[]).0, Some(expected));
         let (code, package) = first_package(&world, &[]);
-        assert_eq!((code, package["evidence"].as_str()), (expected, Some("unchecked")), "{package}");
+        assert_eq!((code, package["evidence"].as_str()), (3, Some("unchecked")), "{package}");
     }
 }
 

@@ -52,7 +52,7 @@ fn a_change_that_removes_the_hashes_or_names_a_new_host_is_held() {
         entry["resolved"] = entry["resolved"].as_str().unwrap().replace(&world.server.url, "https://other.example").into()
     });
     let (code, table, notes) = scan_changes(&world, &[]);
-    assert!(code == Some(3) && table.contains("--mirror other.example"), "{table}{notes}");
+    assert!(code == Some(3) && table.contains("from other.example") && table.contains("--mirror"), "{table}{notes}");
     assert_eq!(scan_changes(&world, &["--mirror=other.example"]).0, Some(0));
 }
 

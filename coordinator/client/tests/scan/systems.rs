@@ -7,14 +7,13 @@ use quorate_tests::releases::git;
 
 use crate::scan_changes;
 
-/// Names that collide where case is ignored, that Windows reserves, or that have its path separator.
-const AWKWARD: [&str; 5] = ["lib/Marker.js", "lib/marker.js", "lib/aux.js", "lib/marker\\part.js", "lib/marker:stream.js"];
+/// Names that collide where case is ignored, or that Windows reserves.
+const AWKWARD: [&str; 4] = ["lib/Marker.js", "lib/marker.js", "lib/aux.js", "lib/marker:stream.js"];
 
-/// Publishes and pins `bravo` 1.3.0. Its commit has the awkward files, and `published` gives their contents in the package.
-fn release_with_awkward_names(lock: Lock, published: impl Fn(&str, &str) -> String) -> World {
+/// Publishes and pins `bravo` 1.3.0. Its commit has files with these `names`, and `published` gives their contents in the package.
+fn release_with(lock: Lock, names: &[&str], published: impl Fn(&str, &str) -> String) -> World {
     let (mut world, mut pins) = World::upgraded(lock);
     let repository = world.path("forge/bravo");
-    let names = if lock == Lock::Go { &AWKWARD[..1] } else { &AWKWARD[..] };
     world.tag("bravo", "1.3.0", "fixed();\n", 30);
     let mut files = Vec::new();
     // The files go straight into git's index, because this test could not write them to disk on every system either.
@@ -46,21 +45,28 @@ fn names_below(directory: &Path) -> Vec<String> {
 }
 
 #[test]
-fn files_that_differ_only_in_case_or_separator_are_compared_one_by_one() {
-    let world = release_with_awkward_names(Lock::Npm, |_, committed| committed.to_owned());
+fn files_that_differ_only_in_case_are_compared_one_by_one() {
+    let world = release_with(Lock::Npm, &AWKWARD, |_, committed| committed.to_owned());
     let (code, table, notes) = scan_changes(&world, &[]);
     assert_eq!(code, Some(0), "{table}{notes}");
     for changed in AWKWARD {
         let inject = |name: &str, committed: &str| if name == changed { format!("{committed}{INJECTED}\n") } else { committed.to_owned() };
-        let (code, table, notes) = scan_changes(&release_with_awkward_names(Lock::Npm, inject), &[]);
+        let (code, table, notes) = scan_changes(&release_with(Lock::Npm, &AWKWARD, inject), &[]);
         assert!(code == Some(1) && table.contains(INJECTED), "{changed}: {table}{notes}");
     }
 }
 
 #[test]
+fn a_name_with_the_separator_of_windows_is_held_because_it_is_installed_elsewhere_there() {
+    let world = release_with(Lock::Npm, &["lib/marker\\part.js"], |_, committed| committed.to_owned());
+    let (code, table, notes) = scan_changes(&world, &[]);
+    assert!(code == Some(3) && table.contains("backslash in the name"), "{table}{notes}");
+}
+
+#[test]
 fn the_users_git_settings_change_nothing_and_no_file_of_a_package_reaches_the_disk() {
-    for lock in [Lock::Npm, Lock::Go] {
-        let world = release_with_awkward_names(lock, |_, committed| committed.to_owned());
+    for (lock, names) in [(Lock::Npm, &AWKWARD[..]), (Lock::Go, &AWKWARD[..1])] {
+        let world = release_with(lock, names, |_, committed| committed.to_owned());
         let usual = scan_changes(&world, &["--cache-dir=../first-cache"]);
         assert_eq!(usual.0, Some(0), "{lock:?}: {usual:?}");
         world.write(".gitconfig", "[core]\nautocrlf = true\neol = crlf\nignoreCase = true\nsymlinks = false\n");

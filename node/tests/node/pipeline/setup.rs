@@ -242,7 +242,7 @@ async fn rebuild_asks_the_forge_unless_a_flag_the_environment_or_a_mirror_forbid
         (format!("{one} {known}"), "", "has failed with status 404"),
         (format!("{one} {known} --no-git-direct"), "", "no-mirror"),
         (format!("{one} {known} --git-direct"), "never", "no-mirror"),
-        (one.to_owned(), "", "names no repository"),
+        (one.to_owned(), "", "unlisted-host"),
         (format!("{one} {mirror} --git-mirror-ends=2001-01-01"), "", "mirror-ends"),
         (format!("--list=list.json --out=out.json {mirror}"), "", "mirror-ends"),
     ] {

@@ -18,7 +18,7 @@ use quorate_tally::pack::{Contents, Imprint, PackError};
 use quorate_tally::passage::{Clause, ComparedCase, FileAge, FileCase, Gap, Permission, Tolerance, decide_passage};
 use quorate_tally::{Disposition, Pack, Policy, PolicyError, State};
 use quorate_tests::accounts::{account, departing};
-use quorate_tests::compared::{UPLOADED_AT, findings, signed};
+use quorate_tests::compared::{UPLOADED_AT, findings_by_first_rules as findings, signed};
 use quorate_tests::{Member, SIGNED_AT, artifact, on_own_registry, policy};
 
 use CodeStatus::{Checked, Unchecked, Unexplained};

@@ -13,7 +13,7 @@ use quorate_proto::{ArtifactId, Digest, Timestamp};
 use quorate_tally::Policy;
 use quorate_tally::comparisons::ComparisonAnswer::{self, Checked, Flagged, Unchecked};
 use quorate_tally::comparisons::{ComparisonVerdict, tally_comparisons, tally_comparisons_as_of};
-use quorate_tests::compared::{UPLOADED_AT, findings, signed};
+use quorate_tests::compared::{UPLOADED_AT, findings_by_first_rules as findings, signed};
 use quorate_tests::{Member, SIGNED_AT, artifact, policy, retraction, revocation};
 use serde_json::{Value, json};
 
@@ -312,6 +312,18 @@ proptest! {
         let (rows, state) = [("...ccc", Checked), ("...uuu", Unchecked), ("...fff", Flagged)][case];
         let verdict = with_claims(rows, &claims).verdict(&ruled(3, ""));
         prop_assert_eq!((verdict.state, verdict.public_since, verdict.checksums.len()), (Some(state), Some(time(UPLOADED_AT)), 0));
+    }
+}
+
+#[test]
+fn a_verdict_is_conclusive_if_a_quorum_has_compared_by_the_current_rules() {
+    for (current_count, expected) in [(1, false), (2, true)] {
+        let mut network = Network::of("");
+        for operator in 0..3 {
+            let of_status = if operator < current_count { quorate_tests::compared::findings } else { findings };
+            network.add(operator, of_status(CodeStatus::Checked), SIGNED_AT);
+        }
+        assert_eq!(network.verdict(&ruled(2, "")).is_conclusive, expected);
     }
 }
 

@@ -11,7 +11,7 @@ use quorate_proto::{ArtifactId, Digest, SecretKey, Timestamp};
 use quorate_tally::cooldown::{CooldownFacts, CooldownIndex};
 use quorate_tally::decision::{Question, decide};
 use quorate_tally::passage::{FileAge, FileCase, Permission, Tolerance, decide_passage};
-use quorate_tally::{Circumstances, Engine, Flag, Policy, Proposal, State, Verdict, conclusion, tally_as_of};
+use quorate_tally::{Circumstances, Engine, Flag, Policy, Proposal, State, TallyVersion, Verdict, conclusion, tally_as_of};
 use quorate_tests::accounts::{account, departing, no_source, policy_v5};
 use quorate_tests::{Member, SIGNED_AT, artifact, different, identical};
 
@@ -101,7 +101,10 @@ impl Release {
             tally_as_of(&self.policy, &self.file, &self.results, Circumstances { declarations, as_of: Some(time(seconds)), ..at(0) });
         let named: Vec<_> = declarations.iter().filter(|one| verdict.declarations.contains(&one.digest())).cloned().collect();
         let again = Circumstances { declarations: &named, as_of: verdict.as_of, ..at(0) };
-        assert_eq!(Engine::named(&verdict.engine).unwrap().tally(&self.policy, &self.file, self.results.iter().rev(), again), verdict);
+        assert_eq!(
+            TallyVersion::named(&verdict.engine).unwrap().tally(&self.policy, &self.file, self.results.iter().rev(), again),
+            verdict
+        );
         verdict
     }
 

@@ -202,7 +202,10 @@ async fn another_name_frees_no_library_and_no_version_file() {
         ([("demo/fast.abi3.so", "other"), ("demo/_version.py", "")], "downgraded constant-member demo/fast.abi3.so"),
         ([library, ("demo/fast.cpython-311.so", "other")], "downgraded unexplained-member demo/fast.cpython-311.so"),
         ([library, ("demo/__init__.cpython-311.so", "other")], "downgraded unexplained-member demo/__init__.cpython-311.so"),
-        ([library, ("demo/_version.py", "print('intruder')\n")], "downgraded constant-member demo/_version.py"),
+        (
+            [library, ("demo/_version.py", "print('intruder')\n")],
+            "downgraded constant-member demo/_version.py, downgraded code-in-version-file demo/_version.py",
+        ),
     ] {
         let mut project = Project::new();
         for release in EARLIER {

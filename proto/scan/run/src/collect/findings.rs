@@ -14,7 +14,7 @@ use quorate_tally::conclusion::{Caveat, Conclusion};
 use serde::{Deserialize, Serialize};
 
 use super::code::CheckedCode;
-use super::proof;
+use super::proof::{self, Proof};
 use crate::work::failure::Failure;
 
 /// The name under which the result of a rebuild says why a bundle's differences are no finding.
@@ -126,8 +126,12 @@ impl CheckedFile {
         self.evidence.as_ref().filter(|_| self.conclusion.details.departure.is_some()).map_or(&[], Evidence::signals)
     }
 
+    pub(crate) fn proof(&self) -> Proof {
+        proof::of_file(self.conclusion.state, self.code.as_ref().map(|code| code.worst), self.signals())
+    }
+
     pub(crate) fn has_unchecked_code(&self) -> bool {
-        proof::of_file(self).is_err()
+        self.proof().is_err()
     }
 
     /// Returns whether the conclusion is a quorum's, and only says that their rebuilds have neither verified nor flagged the file.

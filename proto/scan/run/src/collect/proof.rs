@@ -5,33 +5,37 @@
 //! SPEC upgrade: The four proofs.
 
 use quorate_inspect::inspector::changes::FileOrigin;
-use quorate_proto::track_record::DepartureKind;
-use quorate_report::{MissingProof, PackageResult, RowState};
-
-use super::findings::CheckedFile;
-use super::package::PackageFacts;
+use quorate_lockfile::Entry;
+use quorate_proto::track_record::{Departure, DepartureKind};
+use quorate_report::{MissingProof, RowState};
+use quorate_tally::State;
 
 /// The proof that an installer installs nothing but the code of the release's commit, or of a rebuild from it.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Checked(());
 
+/// A proof, or the name of the first one that is missing.
+pub(crate) type Proof = Result<Checked, MissingProof>;
+
 /// Returns the proof for one published file: its archive has one reading, and every member has an origin.
-pub(crate) fn of_file(file: &CheckedFile) -> Result<Checked, MissingProof> {
+///
+/// `worst` is the least trusted origin among the file's members, if they were compared.
+pub(crate) fn of_file(state: State, worst: Option<FileOrigin>, signals: &[Departure]) -> Proof {
     use FileOrigin::{Commit, Manifest, NotCode, Rebuild, Version};
-    match file.code.as_ref().map(|code| code.worst) {
-        _ if file.conclusion.state.is_verified() => Ok(Checked(())),
+    match worst {
+        _ if state.is_verified() => Ok(Checked(())),
         Some(NotCode | Commit | Manifest | Version | Rebuild) => Ok(Checked(())),
-        _ if file.signals().iter().any(|signal| signal.kind == DepartureKind::AmbiguousArchive) => Err(MissingProof::OneReading),
+        _ if signals.iter().any(|signal| signal.kind == DepartureKind::AmbiguousArchive) => Err(MissingProof::OneReading),
         _ => Err(MissingProof::MemberOrigins),
     }
 }
 
-/// Returns the proof for a package: the installer uses the files that were checked, none that counts is left out, and each has its proof.
-pub(crate) fn of_package(facts: &PackageFacts<'_>, result: &PackageResult) -> Result<Checked, MissingProof> {
-    match result.state() {
-        RowState::Verdict(_) if !facts.entry().patched => {}
+/// Returns the proof for a package: the installer uses the `files` that were checked, none that counts is left out, and each has its proof.
+pub(crate) fn of_package(state: RowState, entry: &Entry, files: impl Iterator<Item = Proof>) -> Proof {
+    match state {
+        RowState::Verdict(_) if !entry.patched => {}
         RowState::Partly | RowState::NotLookedAt | RowState::Unknown => return Err(MissingProof::EveryFile),
         _ => return Err(MissingProof::InstalledBytes),
     }
-    facts.files.iter().map(of_file).reduce(Result::and).unwrap_or(Err(MissingProof::EveryFile))
+    files.reduce(Result::and).unwrap_or(Err(MissingProof::EveryFile))
 }

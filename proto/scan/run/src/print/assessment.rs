@@ -25,7 +25,8 @@ pub(super) fn of(decided: &Decided<'_>, project: &Project, baseline: Option<&Pat
     let worst = worst.filter(|_| matches!(result.state(), RowState::Verdict(_)));
     assessment.evidence = worst.map(evidence);
     assessment.unchecked_kind = worst.filter(|file| evidence(file) == CodeEvidence::Unchecked).and_then(unchecked_kind);
-    assessment.missing_proof = proof::of_package(facts, result).err().filter(|_| decided.decision != Decision::Skipped);
+    let proof = proof::of_package(result.state(), facts.entry(), facts.files.iter().map(CheckedFile::proof));
+    assessment.missing_proof = proof.err().filter(|_| decided.decision != Decision::Skipped);
     if assessment.missing_proof.is_some() {
         assessment.evidence = assessment.evidence.map(|evidence| evidence.max(CodeEvidence::Unchecked));
     }
@@ -82,7 +83,7 @@ fn evidence(file: &CheckedFile) -> CodeEvidence {
         state if state.is_verified() => CodeEvidence::Rebuilt,
         State::Suspect | State::Contested => CodeEvidence::Unexplained,
         _ if status == Some(FileStatus::Unexplained) => CodeEvidence::Unexplained,
-        _ => proof::of_file(file).map_or(CodeEvidence::Unchecked, |_| CodeEvidence::Checked),
+        _ => file.proof().map_or(CodeEvidence::Unchecked, |_| CodeEvidence::Checked),
     }
 }
 

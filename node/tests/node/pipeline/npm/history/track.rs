@@ -140,7 +140,8 @@ async fn a_rebuild_without_the_entry_point_has_not_built_the_package() {
     let (mut package, fields) = (Package::honest(), json!({ "main": "dist/index.js", "files": ["dist"] }));
     package.tag("1.2.0", &[("package.json", &manifest("1.2.0", &fields)), (".gitignore", "dist\n")], 1);
     package.upload("1.2.0", &fields, &[("dist/index.js", "'use strict';\nmodule.exports = 1;\n")], 1);
-    assert_eq!(package.departures(["1.2.0"]).await, ["notable not-rebuilt dist/index.js, notable newly-generated dist/index.js"]);
+    let expected = "notable not-rebuilt dist/index.js, notable removed-member index.js, notable newly-generated dist/index.js";
+    assert_eq!(package.departures(["1.2.0"]).await, [expected]);
 }
 
 #[tokio::test]
