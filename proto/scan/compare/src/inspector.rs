@@ -21,8 +21,8 @@ use quorate_registries::cache::memory::MemoryFolder;
 
 use crate::definition::Definitions;
 use crate::error::InspectError;
-use crate::git::Forges;
 use crate::git::batch::{self, Batch};
+use crate::git::{Forges, Location};
 use crate::inspection::Inspection;
 use crate::memory::{Memory, OriginMemory};
 use crate::provenance::Verifier;
@@ -163,7 +163,8 @@ impl Inspector {
 
     /// Returns how to pass a token for GitHub, if the inspector clones from there without one.
     pub async fn token_advice(&self) -> Option<String> {
-        self.forges.advice_for_github(&self.services.git).await
+        let is_cloned = |address: &str| self.services.git.location(address) == Some(Location::Forge(address.to_owned()));
+        self.forges.advice_for_github(is_cloned).await
     }
 
     /// Lists the files of a Python release, with the digests that its index states.

@@ -9,7 +9,7 @@ use quorate_registries::interactive;
 use quorate_registries::secret::redacted;
 use url::Url;
 
-use super::{Direct, GitAccess, gh};
+use super::gh;
 use crate::repository::exchange::Login;
 
 const GITHUB: &str = "https://github.com";
@@ -147,10 +147,9 @@ impl Forges {
         host.login(&gh::token(origin.trim_start_matches("https://")).await?)
     }
 
-    /// Returns how to pass a token for GitHub, if `git` clones from there without one.
-    pub(crate) async fn advice_for_github(&self, git: &GitAccess) -> Option<String> {
-        let clones = git.direct == Direct::Clone && git.mirror(&format!("{GITHUB}/")).is_none();
-        if clones && self.login(GITHUB).await.is_none() { token_advice(GITHUB) } else { None }
+    /// Returns how to pass a token for GitHub, if there is none and `is_cloned` says that a repository of that host is cloned.
+    pub(crate) async fn advice_for_github(&self, is_cloned: impl Fn(&str) -> bool) -> Option<String> {
+        if is_cloned(&format!("{GITHUB}/owner/name")) && self.login(GITHUB).await.is_none() { token_advice(GITHUB) } else { None }
     }
 
     pub(super) fn is_all_public(&self, origin: &str) -> bool {
