@@ -1,7 +1,9 @@
-//! Finds the patches that npm, pnpm, Yarn and Bun apply to packages, and makes their contents part of the packages' entries.
+//! Finds the patches that npm, pnpm, Yarn, Bun and cargo apply to packages, and makes their contents part of the packages' entries.
 //!
 //! The lock file alone is not enough. `npm install` applies the current content of a patch file, whatever hash the lock file has. Bun
 //! stores no hash, and even with `--frozen-lockfile` applies a patch that only `package.json` declares.
+
+mod cargo;
 
 use std::collections::{BTreeMap, HashMap};
 use std::io;
@@ -49,6 +51,7 @@ struct PnpmSettings {
 ///
 /// Returns an item for each manifest that may declare patches and cannot be read, and for each patch file that `open` refuses.
 pub fn mark(lock_file: &Path, items: &mut [Item], open: Open<'_>) -> Vec<Item> {
+    cargo::mark(lock_file, items, open);
     let is_npm = |entry: &Entry| entry.purl.as_ref().is_some_and(|purl| purl.kind() == Some(PackageType::Npm));
     let entries: Vec<_> = items.iter_mut().map(|item| &mut item.entry).filter(|entry| is_npm(entry)).collect();
     if entries.is_empty() {

@@ -198,7 +198,7 @@ impl EarlierFile {
         };
         let mut items = items_of(&self.file, &open).unwrap_or_default();
         // A manifest that could not be read at the revision declares no patches, so the current ones count as new.
-        patches::mark(&self.file.path, &mut items, &open);
+        patches::mark(&self.file.path, &mut items, &|path| Ok(self.folder.open(path).unwrap_or_default()));
         items
     }
 }

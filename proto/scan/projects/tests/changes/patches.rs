@@ -130,3 +130,22 @@ fn a_changed_manifest_does_not_report_the_unread_entries_of_an_unchanged_lock_fi
     let changes = repository.changes("");
     assert!(changes.project.items.is_empty() && changes.unread.len() == 1, "{changes:?}");
 }
+
+#[test]
+fn a_crate_is_patched_if_the_projects_cargo_settings_may_replace_it_with_a_directory() {
+    let lock =
+        "version = 3\n[[package]]\nname = 'a'\nversion = '1.0.0'\nsource = 'registry+https://github.com/rust-lang/crates.io-index'\n";
+    let mirror = "[source.crates-io]\nreplace-with = 'other'\n[source.other]\nregistry = 'sparse+https://registry.example/'\n";
+    for (path, settings, is_patched) in [
+        ("app/.cargo/config.toml", "[alias]\nx = 'run'", false),
+        ("app/.cargo/config.toml", mirror, false),
+        ("app/.cargo/config.toml", &mirror.replace("registry =", "directory ="), true),
+        ("app/.cargo/config.toml", "not TOML", true),
+        (".cargo/config", "paths = ['copy']", true),
+    ] {
+        let repository = Repository::with(&[("app/Cargo.lock", lock)]);
+        repository.write(&[(path, settings)]);
+        assert_eq!(patched(&repository).len(), usize::from(is_patched), "{settings}");
+        assert_eq!(repository.changed("").len(), usize::from(is_patched), "{settings}");
+    }
+}
