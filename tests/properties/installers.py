@@ -150,7 +150,9 @@ class Installer:
             if package["name"] == self.release.name:
                 root = Path(package["manifest_path"]).parent
                 differences += code_differences(self.release, root)
-                targets = [(*target["kind"], os.path.relpath(target["src_path"], root)) for target in package["targets"]]
+                # A target without its file only makes the build fail.
+                existing = [target for target in package["targets"] if Path(target["src_path"]).exists()]
+                targets = [(*target["kind"], os.path.relpath(target["src_path"], root)) for target in existing]
                 # A project that depends on a crate does not compile the crate's programs.
                 differences += [f"cargo compiles {one}" for one in targets if one != ("lib", "src/lib.rs") and one[0] != "bin"]
                 differences += [f"the feature {one} is on" for one in features[package["id"]] if one != "default"]

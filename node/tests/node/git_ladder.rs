@@ -404,7 +404,7 @@ fn unnamed(world: &World) -> Wanted<'static> {
 #[test]
 fn an_empty_repository_and_a_wrong_address_are_named() {
     let world = World::new();
-    assert_eq!(world.misses(|_| ()), [Miss::Empty(ADDRESS.to_owned())]);
+    assert_eq!(world.misses(|_| ()), [Miss::NoMirrorFolder(ADDRESS.to_owned())]);
     assert_eq!(missed(world.find_with(&world.forge(), |_| ())), [Miss::Empty(ADDRESS.to_owned())]);
     let absent = ["https://github.com/owner/absent".to_owned()];
     let access = world.access();

@@ -49,7 +49,7 @@ fn a_change_that_removes_the_hashes_or_names_a_new_host_is_held() {
 
     world.pin(&pins);
     edit_lock(&world, |entry| {
-        entry["resolved"] = entry["resolved"].as_str().unwrap().replace(&world.server.url, "https://other.example").into()
+        entry["resolved"] = entry["resolved"].as_str().unwrap().replace(&world.server.url, "https://other.example").into();
     });
     let (code, table, notes) = scan_changes(&world, &[]);
     assert!(code == Some(3) && table.contains("from other.example") && table.contains("--mirror"), "{table}{notes}");
@@ -88,6 +88,80 @@ fn a_module_that_the_package_no_longer_ships_leaves_it_unchecked() {
     let (code, package) = first_package(&world, &[]);
     assert_eq!((code, signals(&package)), (3, vec!["removed-member weak".to_owned()]), "{package}");
     assert_eq!(package["evidence"], "unchecked");
+}
+
+#[test]
+fn a_document_with_the_name_of_a_module_is_code() {
+    let mut world = World::new(Lock::Npm);
+    let module = [("notice.js".to_owned(), CODE.to_owned())];
+    tag_with(&world, "1.0.0", &[manifest("1.0.0", &json!({})), module.clone()].concat(), 0);
+    let pin = world.upload_with("bravo", "1.0.0", CODE, &[module[0].clone(), ("notice".to_owned(), INJECTED.to_owned())], 100);
+    world.pin(&[pin]);
+    let (code, table, notes) = scan(&world, &[]);
+    assert!(code == Some(1) && table.contains(INJECTED), "{table}{notes}");
+}
+
+#[test]
+fn uploads_after_the_pinned_version_make_no_change_look_usual() {
+    let check = ("check.js".to_owned(), "check();\n".to_owned());
+    for (changed, keeps_module, days, expected) in [
+        (json!({}), false, 20, "removed-member downgrade"),
+        (json!({ "dependencies": { "alpha": "1.0.0" } }), true, 20, "unexplained-member downgrade"),
+        (json!({ "repository": null }), true, 400, "no-commit strong"),
+    ] {
+        let mut world = World::new(Lock::Npm);
+        world.release("alpha", "1.0.0", 800);
+        tag_with(&world, "1.0.0", &[manifest("1.0.0", &json!({})), [check.clone()]].concat(), 700);
+        let mut pin = world.upload_with("bravo", "1.0.0", CODE, std::slice::from_ref(&check), 700);
+        world.pin(std::slice::from_ref(&pin));
+        for (version, days) in [("1.0.1", days + 2), ("1.0.2", days + 1), ("1.0.3", days), ("1.1.0", 3)] {
+            tag_with(&world, version, &manifest(version, &json!({})), days);
+            let files: Vec<_> = manifest(version, &changed).into_iter().chain(keeps_module.then(|| check.clone())).collect();
+            pin = world.upload_with("bravo", version, CODE, &files, days);
+        }
+        world.pin(&[pin]);
+        let (code, package) = first_package(&world, &[]);
+        assert!(code == 3 && signals(&package).contains(&expected.to_owned()), "{expected}: {package}");
+    }
+}
+
+#[test]
+fn a_mirror_without_commits_is_an_error() {
+    let mut world = World::new(Lock::Npm);
+    let pin = world.upload("bravo", "1.0.0", CODE, 400);
+    world.pin(&[pin]);
+    std::fs::create_dir_all(world.path("forge/bravo")).unwrap();
+    git(&world.path("forge/bravo"), &["init", "--quiet"]);
+    let (code, table, notes) = scan(&world, &[]);
+    assert!(code == Some(3) && table.contains("the mirror folder"), "{table}{notes}");
+}
+
+#[test]
+fn a_repository_that_uses_sha256_is_compared_like_any_other() {
+    for lock in Lock::ALL {
+        let mut world = World::new(lock);
+        std::fs::create_dir_all(world.path("forge/bravo")).unwrap();
+        git(&world.path("forge/bravo"), &["init", "--quiet", "--initial-branch=main", "--object-format=sha256"]);
+        let base = world.release("bravo", "1.0.0", 300);
+        world.pin(&[base]);
+        let upgrade = world.release("bravo", "1.1.0", 100);
+        world.pin(&[upgrade]);
+        assert_eq!(git(&world.path("forge/bravo"), &["rev-parse", "HEAD"]).len(), 64);
+        let (code, package) = first_package(&world, &[]);
+        assert_eq!((code, package["evidence"].as_str()), (0, Some("checked")), "{package}");
+    }
+}
+
+#[test]
+fn a_local_version_that_installers_prefer_is_an_error_unless_a_hash_excludes_it() {
+    let mut world = World::new(Lock::Uv);
+    let pin = world.release("bravo", "1.0.0", 300);
+    world.upload("bravo", "1.0.0+other", INJECTED, 200);
+    for (hash, expected) in [(format!(" --hash={}", pin.checksum), 0), (String::new(), 3)] {
+        committed(&world.path("project"), &[("requirements.txt", format!("bravo==1.0.0{hash}\n"))], 1);
+        let (code, table, notes) = scan(&world, &[]);
+        assert_eq!((code, table.contains("1.0.0+other")), (Some(expected), expected == 3), "{table}{notes}");
+    }
 }
 
 #[test]

@@ -6,7 +6,7 @@
 //! | wrong repository address | `source-unavailable`: `no-repository`, `no-commit` | [`a_repository_of_something_else_is_no_source`], `a_missing_repository_and_no_archive_is_source_unavailable`, `git_ladder::an_empty_repository_and_a_wrong_address_are_named`, `debian::misbehaviour::an_unlisted_or_wrong_source_is_unavailable`; moved ones: `git_ladder::one_redirect_on_the_same_host_is_followed_and_none_to_another` |
 //! | repository that needs a password | `source-unavailable`: `needs-password` | [`a_forge_that_wants_a_password_for_everything_gives_no_result_and_nobody_is_asked`], `git_ladder::refusals_of_a_forge_are_named_while_it_shows_a_public_repository` |
 //! | moved tag | the true commit's result, or `source-unavailable`: `moved-tag` | [`a_tag_that_was_moved_to_another_version_costs_nothing`], [`a_tag_that_was_moved_within_its_version_is_no_difference`], [`a_moved_tag_that_hides_the_commit_is_named`], `git_ladder::a_moved_tag_is_reported_and_history_finds_the_commit` |
-//! | empty repository | `source-unavailable`: `empty-repository` | [`an_empty_repository_is_named`], `git_ladder::an_empty_repository_and_a_wrong_address_are_named` |
+//! | empty repository | `source-unavailable`: `empty-repository` | `git_ladder::an_empty_repository_and_a_wrong_address_are_named` |
 //! | artifact yanked while building | the result about the bytes that were seen, or none: the registry does not have what it lists | [`a_release_that_vanishes_while_it_is_built_has_the_result_of_what_was_seen`], `an_artifact_that_is_missing_is_unavailable`, `registries::a_node_signs_nothing_about_a_file_that_it_did_not_get` |
 //! | registry that changes its bytes between two reads | no result: the job is tried again | [`bytes_that_change_between_two_reads_are_not_the_artifact`], [`a_file_that_is_published_anew_is_another_artifact`], [`a_source_of_other_bytes_than_promised_is_not_used`], `a_registry_that_fails_for_a_requirement_is_not_a_build_that_fails`, `npm::a_tarball_with_a_wrong_checksum_says_nothing_about_the_release`, `debian::misbehaviour::a_file_that_is_not_the_signed_one_says_nothing_about_the_release`, `npm::a_requirement_of_other_bytes_than_the_lock_pins_is_not_built_with` |
 //! | metadata that lies about its own size | the true size in the result; `not-attempted`: `too-large`; `source-unavailable`; `different` with an anomaly | [`a_size_that_the_page_makes_up_changes_nothing`], [`a_size_past_the_limit_is_not_attempted`], [`a_source_whose_members_are_shorter_than_they_say_is_no_source`], [`a_wheel_that_lies_about_a_size_is_never_equivalent`]; archives that lie otherwise: `tests/vectors/normalize-*-attacks.json` |
@@ -208,15 +208,6 @@ async fn a_moved_tag_that_hides_the_commit_is_named() {
     git(&world.repository(), &["tag", "v1.0"]);
     let summary = world.unavailable().await;
     assert!(summary.contains("moved-tag: tag v1.0"), "{summary}");
-}
-
-#[tokio::test]
-async fn an_empty_repository_is_named() {
-    let world = World::new(&wheel("x = 1\n")).await;
-    std::fs::create_dir(world.repository()).unwrap();
-    git(&world.repository(), &["init", "--quiet"]);
-    let summary = world.unavailable().await;
-    assert!(summary.contains("empty-repository"), "{summary}");
 }
 
 #[tokio::test]

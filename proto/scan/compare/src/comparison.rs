@@ -110,6 +110,7 @@ impl SourceComparison {
         let (located, repository) = Box::pin(history.locate()).await?;
         // The files are read after the search, so that a package that waits for its repository takes little memory.
         let (published, structure) = contents_with_structure(&artifact).await?;
+        let published = published.with_ids_for(located.candidates.first().and_then(|own| own.source.commit.as_deref()));
         let (history, published, structure) = (Arc::new(history), Arc::new(published), Arc::new(structure));
         let search = Search { context, artifact, history, published, structure, located, repository, is_rerelease: false };
         let may_skip_history = depth == Depth::Settled && repository == RepositoryStatus::Established;

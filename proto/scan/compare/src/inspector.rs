@@ -21,8 +21,8 @@ use quorate_registries::cache::memory::MemoryFolder;
 
 use crate::definition::Definitions;
 use crate::error::InspectError;
+use crate::git::Forges;
 use crate::git::batch::{self, Batch};
-use crate::git::{Forges, Location};
 use crate::inspection::Inspection;
 use crate::memory::{Memory, OriginMemory};
 use crate::provenance::Verifier;
@@ -163,7 +163,7 @@ impl Inspector {
 
     /// Returns how to pass a token for GitHub, if the inspector clones from there without one.
     pub async fn token_advice(&self) -> Option<String> {
-        let is_cloned = |address: &str| self.services.git.location(address) == Some(Location::Forge(address.to_owned()));
+        let is_cloned = |address: &str| self.services.git.is_cloned(address);
         self.forges.advice_for_github(is_cloned).await
     }
 
@@ -177,6 +177,12 @@ impl Inspector {
     pub async fn unusual_python_files(&self, package: &Purl) -> Result<BTreeSet<Digest>, InspectError> {
         let package = &without_secret(package);
         self.pypi.unusual_files(package).await.map_err(InspectError::list(package))
+    }
+
+    /// Returns the local version, such as `1.0+cpu`, that installers take in place of a Python release if no hash pins it.
+    pub async fn local_python_version(&self, package: &Purl) -> Result<Option<String>, InspectError> {
+        let package = &without_secret(package);
+        self.pypi.local_version(package).await.map_err(InspectError::list(package))
     }
 
     /// Returns the version that a package manager would install if the user did not specify a version.

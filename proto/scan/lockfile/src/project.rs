@@ -9,7 +9,8 @@ use std::sync::Arc;
 
 use quorate_proto::Purl;
 
-use crate::{ENTRIES_MAX, Entry, Format, Reading, Source, Unreadable};
+use crate::python::requirements::FromSource;
+use crate::{ENTRIES_MAX, Entry, Format, Reading, Source, Unreadable, decode};
 
 /// Names of lock files that are found without being named. `requirements.txt` is the only one that may pin nothing.
 pub const NAMES: [&str; 15] = [
@@ -214,6 +215,7 @@ pub fn installation(root: PathBuf, reading: Reading, open: Open<'_>) -> Result<V
             format => ProjectError::Unreadable { path: root, source: Unreadable::Malformed { format, reason } },
         });
     }
+    let has_python_includes = reading.format == Format::Requirements && !reading.includes.is_empty();
     // A file that constrains in one place may be required in another.
     let mut seen = BTreeSet::from([(root.clone(), false)]);
     let (mut items, mut indexes, mut pins) = (Vec::new(), BTreeSet::new(), BTreeMap::<_, Vec<_>>::new());
@@ -256,6 +258,11 @@ pub fn installation(root: PathBuf, reading: Reading, open: Open<'_>) -> Result<V
         items = items.into_iter().flat_map(|item| constrained(item, &mut pins)).collect();
         // pip takes a package from the URL in a constraint, even if its version is pinned or only another package requires it.
         items.extend(pins.into_values().flatten().filter(|pin| pin.entry.source != Some(Source::Registry)));
+    }
+    // A reading has no place for this option, so the files are opened again.
+    let texts = seen.iter().filter(|_| has_python_includes).filter_map(|(path, _)| decode(&open(path).ok()?));
+    for text in texts {
+        FromSource::of(&text).mark(items.iter_mut().map(|item| &mut item.entry));
     }
     for Item { entry, .. } in items.iter_mut().filter(|item| item.entry.source == Some(Source::Registry)) {
         entry.indexes.extend(indexes.iter().cloned());

@@ -24,7 +24,7 @@ const TEXT_BYTES_MAX: u64 = 4 << 20;
 /// The estimated memory for the path and object ID of one file, in bytes.
 const FILE_BYTES: usize = 512;
 /// The directories that packaging tools strip from the start of a path, as when `src/a.py` is published as `a.py`.
-const LAYOUTS: [&str; 5] = ["", "src/", "lib/", "python/", "src/main/java/"];
+const LAYOUTS: [&str; 6] = ["", "src/", "lib/", "python/", "src/main/java/", "src/main/resources/"];
 /// Tools that compile sources whose extension does not suggest compilation, such as `.py` files.
 const COMPILERS: [&str; 4] = ["mypyc", "cython", "nuitka", "cffi"];
 const IGNORE_FILE: &str = ".gitignore";

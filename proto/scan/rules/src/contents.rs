@@ -13,8 +13,11 @@ use quorate_proto::account::Effect;
 use quorate_proto::comparison::Executable;
 use serde::{Deserialize, Serialize};
 
-use crate::git::blob::BlobIds;
+use crate::git::blob::{BlobIds, is_sha256, sha256_blob_id};
 use file_kinds::{extension, file_name, is_compiled, is_inert, loaded_as_code, module_name};
+
+/// The extensions that Node.js adds to the name of a required module.
+const REQUIRED: [&str; 3] = ["js", "json", "node"];
 
 /// The most file content that is kept in memory for one package, in bytes.
 const HELD_BYTES_MAX: u64 = 128 << 20;
@@ -302,6 +305,16 @@ impl Contents {
         (Self { file: file.to_owned(), version: version.to_owned(), has_top_folder, members }, structure)
     }
 
+    /// Adds the object IDs that the files have in the repository of `commit`, if that uses SHA-256.
+    #[must_use]
+    pub fn with_ids_for(mut self, commit: Option<&str>) -> Self {
+        for member in self.members.iter_mut().filter(|member| commit.is_some_and(is_sha256) && !member.blobs.is_empty()) {
+            let ids = BlobIds::hashed(member.content(), member.packed.digest, sha256_blob_id).all();
+            member.blobs.extend(ids);
+        }
+        self
+    }
+
     /// Returns the fields of all manifests in the package.
     pub(crate) fn fields(&self) -> impl Iterator<Item = &Field> {
         self.members.iter().flat_map(PackageFile::fields)
@@ -349,12 +362,16 @@ fn role_of(packed: &ArchiveMember, path: &str, packaging: &dyn PackagingRules) -
 }
 
 /// Sets `is_run` on each data file that is run as code: an entry point or install script mentions it, or code loads it as a module.
+///
+/// That includes a file that has a module's name without the extension, because `require` tries that name first.
 fn mark_run_documents(members: &mut [PackageFile]) {
     let fields = members.iter().flat_map(PackageFile::fields).filter(|field| field.effect != Effect::Dependency);
     let loaded = members.iter().flat_map(|member| loaded_as_code(&member.path, member.content()));
     let names: HashSet<_> = fields.flat_map(|field| words(&field.value)).chain(loaded).map(str::to_owned).collect();
+    let modules = members.iter().filter_map(|member| member.path.rsplit_once('.')).filter(|(_, ending)| REQUIRED.contains(ending));
+    let shadowing: HashSet<_> = modules.map(|(name, _)| name.to_owned()).collect();
     for member in members {
-        member.is_run = member.is_data() && names.contains(file_name(&member.path));
+        member.is_run = member.is_data() && (names.contains(file_name(&member.path)) || shadowing.contains(&member.path));
     }
 }
 

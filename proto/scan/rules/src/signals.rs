@@ -51,6 +51,8 @@ pub enum Observations<'a> {
     },
     /// A package whose git host confirms that its repository is missing or private.
     GoneRepository,
+    /// A package that comes from this repository or from none, although the version that the project had pinned names another one.
+    LeftPinnedRepository(Option<&'a str>),
     /// A package that was added to its release later, with other code than the file of this name, which it can replace.
     LateFile(&'a str),
     /// A version of a Go module.
@@ -66,7 +68,13 @@ pub fn detect(observations: Observations<'_>) -> TrackRecord {
     match observations {
         Observations::FirstRelease => TrackRecord::of(None, vec![Departure::new(Weight::Notable, DepartureKind::FirstRelease)]),
         Observations::AfterTaggedReleases => TrackRecord::of(None, vec![Departure::new(Weight::Downgraded, DepartureKind::NoCommit)]),
-        Observations::GoneRepository => TrackRecord::of(None, vec![Departure::new(Weight::Notable, DepartureKind::HistoryNotRead)]),
+        Observations::GoneRepository => {
+            TrackRecord::of(None, vec![Departure::new(Weight::Notable, DepartureKind::HistoryNotRead).about("it is gone or private")])
+        }
+        Observations::LeftPinnedRepository(None) => TrackRecord::of(None, vec![Departure::new(Weight::Notable, DepartureKind::NoCommit)]),
+        Observations::LeftPinnedRepository(Some(url)) => {
+            TrackRecord::of(None, vec![Departure::new(Weight::Notable, DepartureKind::NewRepository).about(url)])
+        }
         Observations::LateFile(replaced) => {
             TrackRecord::of(None, vec![Departure::new(Weight::Notable, DepartureKind::LateFile).about(replaced)])
         }

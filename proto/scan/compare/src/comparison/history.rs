@@ -380,7 +380,7 @@ impl ReleaseHistory {
             let baseline = if let Some(baseline) = cached.read() {
                 baseline
             } else {
-                let published = contents_of(&artifact).await?;
+                let published = contents_of(&artifact).await?.with_ids_for(candidate.source.commit.as_deref());
                 let tree = CommitFiles::read(&candidate, &published, self.artifact.packaging).await.map_err(ResolveError::Git)?;
                 let baseline = Baseline::of(&published, &tree, self.artifact.packaging);
                 cached.write(&baseline)?;

@@ -118,9 +118,10 @@ impl Located {
     /// Returns whether none of the repositories could be opened. In that case, finding no commit is not evidence that the commit is
     /// missing.
     pub fn is_unread(&self) -> bool {
-        use Miss::{Moved, NeedsPassword, NoAddress, NoRepository, Unreadable};
+        use Miss::{Empty, Moved, NeedsPassword, NoAddress, NoRepository, Unreadable};
         let is_closed = |miss: &Miss| {
-            miss.lacks_mirror() || matches!(miss, Unreadable { .. } | Moved { .. } | NeedsPassword(_) | NoRepository(_) | NoAddress)
+            miss.lacks_mirror()
+                || matches!(miss, Unreadable { .. } | Moved { .. } | NeedsPassword(_) | NoRepository(_) | Empty(_) | NoAddress)
         };
         self.candidates.is_empty() && self.misses.iter().all(is_closed)
     }

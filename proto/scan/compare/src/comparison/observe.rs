@@ -73,8 +73,9 @@ pub(super) struct KnownDescent {
 struct Package<'a> {
     comparison: &'a SourceComparison,
     files: Files<'a>,
-    /// The origins that replace those in `files` if a rebuild of a commit on the package's branch has produced every file.
-    rebuilt_origins: Option<FileOrigins>,
+    /// The origins that replace those in `files` if a rebuild of a commit on the package's branch has produced every file, or while the
+    /// package is compared with an older release.
+    other_origins: Option<FileOrigins>,
     habits: Habits,
     backing: Backing,
     commits: CommitHistory,
@@ -144,7 +145,7 @@ impl Observed<'_> {
     pub fn add_matching_rebuild(&mut self) {
         let package = &mut self.package;
         if package.backing == Backing::Commit && package.descent.is_some() && !package.commits.is_off_branch() {
-            package.rebuilt_origins.insert(package.files.origins.clone()).settle_file();
+            package.other_origins.insert(package.files.origins.clone()).settle_file();
         }
     }
 
@@ -189,7 +190,7 @@ impl<'a> Package<'a> {
         Self {
             comparison,
             files,
-            rebuilt_origins: None,
+            other_origins: None,
             habits,
             backing,
             commits: CommitHistory::NotCompared,
@@ -199,7 +200,7 @@ impl<'a> Package<'a> {
     }
 
     fn with_upload<T>(&self, apply: impl FnOnce(Upload<'_>) -> T) -> T {
-        let origins = self.rebuilt_origins.as_ref().unwrap_or(self.files.origins);
+        let origins = self.other_origins.as_ref().unwrap_or(self.files.origins);
         self.comparison.with_evidence(self.files.rebuilt, |evidence| {
             apply(Upload { evidence, origins, habits: &self.habits, backing: self.backing, commits: &self.commits })
         })

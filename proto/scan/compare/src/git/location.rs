@@ -61,6 +61,11 @@ impl GitAccess {
         mirrored.chain(self.forges.iter().cloned()).for_each(Forge::admit);
     }
 
+    /// Returns whether the repository at `address` is cloned from its own host.
+    pub(crate) fn is_cloned(&self, address: &str) -> bool {
+        self.direct == Direct::Clone && self.mirror(address).is_none()
+    }
+
     /// Returns where to read the repository at `address` from. Returns `None` if no mirror rule matches and direct cloning is off.
     pub fn location(&self, address: &str) -> Option<Location> {
         let Some(mirror) = self.mirror(address) else {
@@ -199,7 +204,8 @@ async fn local(address: &str, current: &str, folder: &Path, cache: &Cache) -> Re
     let repository = repository.ok_or_else(|| Miss::NoMirrorFolder(address.to_owned()))?;
     let (references, origin) = tokio::join!(repository.references(), repository.origin());
     if references.map_err(|error| miss::of(address, error))?.is_empty() {
-        return Err(Miss::Empty(address.to_owned()).into());
+        // A first fetch that has failed leaves such a directory.
+        return Err(Miss::NoMirrorFolder(address.to_owned()).into());
     }
     let moved = origin.and_then(|origin| elsewhere(current, &origin));
     let mut target = Target::folder(address, repository, cache);

@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use quorate_registries::traffic;
+use quorate_rules::git::blob::is_sha256;
 
 use super::answer::Answer;
 use super::command::{Call, GIT_MAX, GitError, Reach, words};
@@ -39,9 +40,6 @@ const STALLED_BYTES_MAX: u64 = 1 << 20;
 const GREETING_MAX: Duration = Duration::from_mins(1);
 /// How often the size of a clone is checked during a fetch.
 const GROWTH_LOOK: Duration = Duration::from_millis(500);
-/// The length of an object ID in a repository that uses SHA-256.
-const SHA256_DIGITS: usize = 64;
-
 /// Maximum number of lines of git's trace to search for a redirect.
 const TRACE_LINES_MAX: usize = 2000;
 
@@ -144,7 +142,7 @@ pub(crate) async fn begin_for(folder: &Path, listing: &str) -> Result<Repository
     if let Some(repository) = Repository::open(folder) {
         return Ok(repository);
     }
-    let hash = if listing.find('\t') == Some(SHA256_DIGITS) { "--object-format=sha256" } else { "--object-format=sha1" };
+    let hash = if listing.split('\t').next().is_some_and(is_sha256) { "--object-format=sha256" } else { "--object-format=sha1" };
     let mut options = vec!["init", "--quiet", "--bare", "--template=", hash];
     // By default git stores each tag as a file of that name, which fails where file names ignore case or some are forbidden.
     if !cfg!(target_os = "linux") && has_reftable(&super::version().await?) {

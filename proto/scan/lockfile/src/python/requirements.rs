@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use super::normal;
 use super::requirement::{self, Markers, VARIABLE};
 use crate::met::{Met, Parts};
-use crate::{Include, without_secrets};
+use crate::{Entry, Include, without_secrets};
 
 /// What Python takes for the end of a line, besides `\n`. An editor shows most of them as a space.
 const LINE_ENDS: [char; 8] = ['\x0b', '\x0c', '\x1c', '\x1d', '\x1e', '\u{85}', '\u{2028}', '\u{2029}'];
@@ -59,16 +59,34 @@ const OPTIONS: [(&str, Meaning); 27] = [
 
 /// Reads every line. One that pip would not take, or that only pip's environment explains, is a fault.
 pub(crate) fn parse(text: &str) -> Parts {
+    let (mut parts, from_source) = read(text);
+    from_source.mark(parts.entries.iter_mut());
+    parts
+}
+
+/// The packages that `--no-binary` makes pip build from their source distributions. The option counts for all files of an installation.
+pub(crate) struct FromSource(BTreeSet<String>);
+
+impl FromSource {
+    pub(crate) fn of(text: &str) -> Self {
+        read(text).1
+    }
+
+    pub(crate) fn mark<'e>(&self, entries: impl Iterator<Item = &'e mut Entry>) {
+        for entry in entries.filter(|_| !self.0.is_empty()) {
+            let is_named = entry.name.as_deref().is_some_and(|name| self.0.contains(&normal(name)));
+            entry.installation.is_from_source |= is_named || self.0.contains(":all:");
+        }
+    }
+}
+
+fn read(text: &str) -> (Parts, FromSource) {
     let (mut from_source, mut markers) = (BTreeSet::new(), Markers::default());
     let lines = logical_lines(text).flat_map(|(number, line)| {
         read_line(number, &line, &mut from_source, &mut markers).unwrap_or_else(|reason| vec![Met::not_read(number, &reason)])
     });
-    let mut parts: Parts = encoding(text).into_iter().chain(lines).collect();
-    for entry in parts.entries.iter_mut().filter(|_| !from_source.is_empty()) {
-        let is_named = entry.name.as_deref().is_some_and(|name| from_source.contains(&normal(name)));
-        entry.installation.is_from_source = is_named || from_source.contains(":all:");
-    }
-    parts
+    let parts = encoding(text).into_iter().chain(lines).collect();
+    (parts, FromSource(from_source))
 }
 
 /// pip decodes a file as a comment in its first two lines says. In some encodings, what looks like a comment here is a requirement.

@@ -254,6 +254,18 @@ fn requirements_change_by_hash_index_marker_and_option() {
 }
 
 #[test]
+fn the_option_no_binary_counts_for_all_files_of_an_installation() {
+    let (root, base) = ("-r base.pip\na==1\n", "b==1\n");
+    for (path, text, expected) in
+        [("base.pip", format!("--no-binary a\n{base}"), "a 1>1"), ("requirements.txt", format!("--no-binary b\n{root}"), "b 1>1")]
+    {
+        let repository = Repository::with(&[("requirements.txt", root), ("base.pip", base)]);
+        repository.write(&[(path, &text)]);
+        assert_eq!(repository.changed(""), [expected]);
+    }
+}
+
+#[test]
 fn included_files_are_read_at_the_revision_too() {
     let root = "-r ../lib/base.pip\n-c constraints.txt\nb\n";
     let repository =

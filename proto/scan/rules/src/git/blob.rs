@@ -19,6 +19,10 @@ pub struct BlobIds {
 impl BlobIds {
     /// Computes the IDs of `content`, whose SHA-256 is `digest`.
     pub fn of(content: &[u8], digest: Digest) -> Self {
+        Self::hashed(content, digest, blob_id)
+    }
+
+    pub(crate) fn hashed(content: &[u8], digest: Digest, blob_id: fn(&[u8]) -> String) -> Self {
         Self {
             exact: blob_id(content),
             with_lf: memchr::memchr(b'\r', content).and_then(|_| converted(content)).as_deref().map(blob_id),
@@ -38,6 +42,16 @@ pub fn blob_id(content: &[u8]) -> String {
     hasher.update(format!("blob {}\0", content.len()).as_bytes());
     hasher.update(content);
     data_encoding::HEXLOWER.encode(&hasher.finalize())
+}
+
+/// Computes the git object ID of `content`, for repositories that use SHA-256.
+pub fn sha256_blob_id(content: &[u8]) -> String {
+    Digest::of(&[format!("blob {}\0", content.len()).as_bytes(), content].concat()).to_hex()
+}
+
+/// Returns whether an object ID is from a repository that uses SHA-256.
+pub fn is_sha256(id: &str) -> bool {
+    id.len() == 64
 }
 
 /// Converts a text's line endings from LF to CR LF or from CR LF to LF, as git does at checkout.

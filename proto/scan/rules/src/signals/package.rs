@@ -30,7 +30,7 @@ use crate::releases::habits::Habits;
 use crate::releases::source_changes::SourceChanges;
 use comparison::ReleaseComparison;
 pub use dependencies::DependencyFacts;
-pub(super) use files::MODULES;
+pub(super) use files::is_module;
 use source::SourceFacts;
 
 /// The number of releases in which a file must have been identical before a change to it can raise a signal (`ConstantMember`).

@@ -30,10 +30,11 @@ fn ambiguities(evidence: &Evidence<'_>, structure: &Structure) -> Vec<String> {
     let links = files.iter().filter(|file| structure.links.contains(&file.packed.name) && !evidence.tree.has_link(file));
     found.extend(links.map(|file| format!("{} (a link that the commit lacks)", file.path)));
     found.extend(collisions(evidence, &files).map(|path| format!("{path} (several entries with different contents)")));
-    // Installers disagree about which directory they strip if there are several.
+    // Installers disagree about which directory they strip if there are several, or if `./` comes before it.
     if let Some(first) = files.first().filter(|_| evidence.published.has_top_folder) {
         let elsewhere = files.iter().filter(|file| top_folder(file) != top_folder(first));
         found.extend(elsewhere.map(|file| format!("{} (in another top-level directory)", file.packed.name)));
+        found.extend(top_folder(first).contains('/').then(|| format!("{} (`.` or an empty part comes first)", first.packed.name)));
     }
     found
 }

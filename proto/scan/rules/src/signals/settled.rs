@@ -6,9 +6,8 @@ use std::collections::HashSet;
 
 use quorate_proto::account::Effect;
 
-use super::package::MODULES;
+use super::package::is_module;
 use super::proofs::unknown_settings;
-use crate::contents::file_kinds::extension;
 use crate::contents::{Contents, Declared, Field};
 use crate::origins::{Evidence, FileOrigins};
 
@@ -27,7 +26,7 @@ pub fn may_be_downgraded(evidence: &Evidence<'_>, previous: &Contents) -> bool {
     let published = evidence.published;
     let is_undeclared = |field: &&Field| field.effect == Effect::Dependency && evidence.declares(field) == Declared::No;
     let has_new_dependency = published.fields().filter(is_undeclared).any(|field| is_new(field, published, previous));
-    let is_module_of_commit = |key: &&str| MODULES.contains(&extension(key)) && evidence.tree.has_own_path(key);
+    let is_module_of_commit = |key: &&str| is_module(key, evidence.packer) && evidence.tree.has_own_path(key);
     has_new_script(published, previous) || has_new_dependency || keys(previous).difference(&keys(published)).any(is_module_of_commit)
 }
 

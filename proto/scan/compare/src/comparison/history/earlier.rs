@@ -11,9 +11,10 @@ use quorate_rules::releases::{ONE_UPLOAD, has_same_code};
 use quorate_rules::signals::package::source::Prereleases;
 use quorate_rules::signals::settled::has_new_script;
 
-use super::{Listing, ReleaseHistory, has};
+use super::{Listing, ReleaseHistory, has, owner};
 use crate::comparison::contents_of;
 use crate::error::{InspectError, answered};
+use crate::git::address::repository;
 use crate::memory::PreviousRelease;
 use crate::registry::Artifact;
 use crate::source::Candidate;
@@ -60,6 +61,19 @@ impl ReleaseHistory {
         let order = self.artifact.release.package.version_order();
         let pinned = self.context.pinned.as_deref().filter(|pinned| list_order(order, pinned, previous).is_lt())?;
         self.releases.others.iter().find(|other| list_order(order, &other.version, pinned).is_eq())
+    }
+
+    /// Returns whether the `pinned` release names a repository, and `own` is neither that one, nor where it has moved, nor of its owner.
+    pub(crate) async fn has_left_repository_of(&self, pinned: &Listing, own: Option<&str>) -> Result<bool, InspectError> {
+        let Some(pinned) = self.download(pinned).await? else { return Ok(false) };
+        let named = pinned.registry.repositories();
+        let Some(first) = named.first() else { return Ok(false) };
+        let Some(own) = own else { return Ok(self.named().is_empty()) };
+        if named.iter().any(|old| owner(old).eq_ignore_ascii_case(owner(own))) {
+            return Ok(false);
+        }
+        let moved = self.upstream(first).await?.and_then(|upstream| repository(upstream.moved()?));
+        Ok(!has(moved.as_slice(), own))
     }
 
     /// Returns a much older release, if it lacks a script that `published` runs at installation or start-up.

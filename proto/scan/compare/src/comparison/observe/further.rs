@@ -1,6 +1,8 @@
 //! Collects the risk signals that a comparison with the previous release cannot show, because the uploader may have written that too.
 
-use quorate_proto::track_record::{Departure, DepartureKind};
+use quorate_proto::track_record::Departure;
+use quorate_rules::origins::{Evidence, FileOrigins};
+use quorate_rules::releases::baseline::Baseline;
 use quorate_rules::signals::package::{Backing, EarlierReleases, Reference};
 use quorate_rules::signals::{Observations, detect, proofs};
 
@@ -56,8 +58,10 @@ impl Package<'_> {
     async fn signals_since_pin(&self, previous: &str) -> Result<Vec<Departure>, InspectError> {
         let Some(pinned) = self.comparison.history.pinned_before(previous) else { return Ok(Vec::new()) };
         let mut found = self.since(pinned).await?.signals;
-        // Files come and go over many releases. The comparison with the previous release reports the removed ones.
-        found.retain(|signal| signal.kind != DepartureKind::RemovedMember);
+        let own = self.comparison.located.candidates.first().map(|own| own.source.uri.as_str());
+        if Box::pin(self.comparison.history.has_left_repository_of(pinned, own)).await? {
+            found.extend(detect(Observations::LeftPinnedRepository(own)).departures);
+        }
         Ok(found)
     }
 
@@ -74,11 +78,25 @@ impl Package<'_> {
         Ok(signals)
     }
 
+    /// Counts a manifest field as unexplained again if only releases after the one with this `baseline` have explained it.
+    fn reopen_fields(&mut self, baseline: &Baseline) {
+        if self.files.is_verified || self.other_origins.is_some() {
+            return;
+        }
+        let alone = |evidence: &Evidence<'_>| FileOrigins::of(&Evidence { baselines: &[baseline], ..*evidence });
+        let mut origins = self.files.origins.clone();
+        origins
+            .open
+            .extend(self.comparison.with_evidence(self.files.rebuilt, alone).open.into_iter().filter(|open| open.change.field.is_some()));
+        self.other_origins = Some(origins);
+    }
+
     async fn since(&self, base: &Listing) -> Result<SinceBase, InspectError> {
         let history = &self.comparison.history;
-        let mut package = Package { rebuilt_origins: self.rebuilt_origins.clone(), ..Package::of(self.comparison, self.files) };
+        let mut package = Package { other_origins: self.other_origins.clone(), ..Package::of(self.comparison, self.files) };
         let with_commit = Box::pin(history.with_commit(base)).await?;
         let earlier = if let Some(release) = with_commit.first() {
+            package.reopen_fields(&release.baseline);
             if history.depth == Depth::AllSignals {
                 Box::pin(package.read_commits(&with_commit)).await?;
             }

@@ -8,9 +8,9 @@ use flate2::Compression;
 use flate2::bufread::DeflateDecoder;
 use flate2::write::DeflateEncoder;
 use quorate_proto::{Digest, ModuleSum};
+use quorate_rules::git::blob::{blob_id, is_sha256, sha256_blob_id};
 use zip::{CompressionMethod, ZipArchive};
 
-use crate::git::blob_id;
 use crate::release::ARTIFACT_BYTES_MAX;
 
 /// Go's limit on the total uncompressed size of a module's files, in bytes.
@@ -81,6 +81,11 @@ impl Archive {
 
     pub(super) fn sum(&self) -> ModuleSum {
         ModuleSum::of(self.files.iter().map(|file| (&*file.name, file.digest)))
+    }
+
+    /// Returns whether `file` has the content of the git object `id`.
+    pub(super) fn is_blob(&self, file: &File, id: &str) -> bool {
+        if is_sha256(id) { sha256_blob_id(&self.content(file)) == id } else { file.blob == id }
     }
 
     pub(super) fn content(&self, file: &File) -> Vec<u8> {

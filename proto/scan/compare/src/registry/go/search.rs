@@ -108,7 +108,7 @@ impl<'a> Search<'a> {
         let (base, prefix) = (files::base(&entries, self.folder, self.module.split_major().1), self.module.prefix());
         let published: HashMap<_, _> = self.archive.files.iter().map(|file| (&*file.name, file)).collect();
         let manifest = match entries.iter().find(|entry| entry.path.strip_prefix(&base) == Some(MANIFEST)) {
-            Some(own) => match published.get(&*format!("{prefix}{MANIFEST}")).filter(|file| file.blob == own.id) {
+            Some(own) => match published.get(&*format!("{prefix}{MANIFEST}")).filter(|file| self.archive.is_blob(file, &own.id)) {
                 Some(file) => self.archive.content(file),
                 None => self.revisions.content(&own.id, CONTENTS_BYTES_MAX).await?.unwrap_or_default(),
             },
@@ -116,7 +116,7 @@ impl<'a> Search<'a> {
         };
         let named = |(path, entry): (String, Entry)| {
             let name = format!("{prefix}{path}");
-            let equal = published.get(&*name).copied().filter(|file| file.blob == entry.id);
+            let equal = published.get(&*name).copied().filter(|file| self.archive.is_blob(file, &entry.id));
             (name, entry, equal)
         };
         let mut files: Vec<_> = files::of_module(&entries, &base, &String::from_utf8_lossy(&manifest)).into_iter().map(named).collect();

@@ -1,4 +1,5 @@
-//! Finds the files of a Python release that a scan checks although this machine would not install them.
+//! Finds the files of a Python release that a scan checks although this machine would not install them, and the
+//! releases that an installer may take in its place.
 //!
 //! SPEC cli: The target.
 
@@ -16,6 +17,15 @@ use super::{PypiIndex, release};
 use crate::registry::{JUST_LISTED, ListError};
 
 impl PypiIndex {
+    /// Returns the highest local version of the release, such as `1.0+cpu` for `1.0`. Installers prefer it for the requirement `==1.0`.
+    pub(crate) async fn local_version(&self, package: &Purl) -> Result<Option<String>, ListError> {
+        let project = self.index_for(package).await?.project(&release::project_of(package)?, JUST_LISTED).await?;
+        let own = package.version().and_then(|version| version.parse::<Version>().ok());
+        let local =
+            project.files.iter().filter_map(|file| Distribution::parse(&file.name)).map(|parts| parts.version).filter(Version::is_local);
+        Ok(local.filter(|version| Some(version.clone().without_local()) == own).max().map(|version| version.to_string()))
+    }
+
     /// Returns the digests of the release's files that arrived late, or of which the previous release had no counterpart.
     pub(crate) async fn unusual_files(&self, package: &Purl) -> Result<BTreeSet<Digest>, ListError> {
         let project = self.index_for(package).await?.project(&release::project_of(package)?, JUST_LISTED).await?;

@@ -11,9 +11,9 @@ use quorate_proto::track_record::{Departure, DepartureKind, Weight};
 
 use super::{ReleaseComparison, weight};
 use crate::capability::aside_marker;
-use crate::contents::file_kinds::{extension, is_machine_code, names_a_platform};
+use crate::contents::file_kinds::{extension, is_inert, is_machine_code, names_a_platform};
 use crate::contents::vocabulary::words;
-use crate::contents::{Contents, PackageFile, REGISTRY_ENTRY};
+use crate::contents::{Contents, PackageFile, PackagingRules, REGISTRY_ENTRY};
 use crate::origins::UnexplainedChange;
 use crate::origins::generated::{Generated, Known};
 use crate::origins::unreferenced;
@@ -23,8 +23,13 @@ use crate::releases::source_changes::SourceChanges;
 use crate::signals::subject::field_in;
 use crate::syntax::has_only_constants;
 
-/// The extensions of files that programs import. Removing such a file can change what the package does.
-pub(crate) const MODULES: [&str; 6] = ["py", "js", "cjs", "mjs", "json", "rs"];
+/// The extensions of files that programs import.
+const MODULES: [&str; 6] = ["py", "js", "cjs", "mjs", "json", "rs"];
+
+/// Returns whether removing the file at `path` can change what a package does. Frameworks search a jar for any of its resources.
+pub(crate) fn is_module(path: &str, packaging: &dyn PackagingRules) -> bool {
+    MODULES.contains(&extension(path)) || !(packaging.is_unpacked() || is_inert(path, b""))
+}
 
 impl<'a> ReleaseComparison<'a> {
     pub(super) fn of_members(&self, changes: &SourceChanges) -> Vec<Departure> {
@@ -149,9 +154,9 @@ impl<'a> ReleaseComparison<'a> {
         let own: HashSet<_> = self.evidence.published.members.iter().map(|member| member.key.as_str()).collect();
         let is_alike = self.nearest.has_top_folder == self.evidence.published.has_top_folder
             && self.nearest.habits().is_none_or(|its| its.platform == self.habits.platform);
-        let (tree, others) = (self.evidence.tree, self.others);
+        let (tree, packaging, others) = (self.evidence.tree, self.evidence.packer, self.others);
         let of_source = self.nearest.members().filter(move |(_, known)| is_alike && !known.is_generated).map(|(path, _)| path);
-        let lost = of_source.filter(move |path| MODULES.contains(&extension(path)) && !own.contains(path) && tree.has_own_path(path));
+        let lost = of_source.filter(move |path| is_module(path, packaging) && !own.contains(path) && tree.has_own_path(path));
         lost.filter(move |path| !tree.is_export_ignored(path) && others.iter().all(|other| other.paths().any(|its| its == *path)))
     }
 }

@@ -74,6 +74,7 @@ fn an_entry_that_installers_may_read_otherwise_is_named() {
 fn entries_that_only_some_installers_find_are_an_ambiguity() {
     let after_one_empty_block = [blocks(&[CODE]), vec![0; 512], blocks(&[(Regular, "package/index.js", "other()")])].concat();
     assert!(subjects(&after_one_empty_block)[0].starts_with("data after the end of archive"));
+    assert_eq!(subjects(&blocks(&[(Regular, "./package/index.js", "")])), ["./package/index.js (`.` or an empty part comes first)"]);
     let within_a_comment = blocks(&[(XHeader, "header", "27 comment=\n15 path=p/a.js\n"), CODE]);
     assert_eq!(subjects(&within_a_comment), ["pax record with a line end"]);
 }

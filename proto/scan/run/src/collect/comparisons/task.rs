@@ -110,6 +110,11 @@ impl Task {
             return Ok(chosen);
         }
         let listed = self.inspector.python_files(&self.package).await?;
+        if files::may_have_unpinned(&self.entries)
+            && let Some(local) = self.inspector.local_python_version(&self.package).await?
+        {
+            return Err(PackageProblem(format!("installers take its index's version {local} instead: pin that version, or a hash")).into());
+        }
         if !listed.is_empty() {
             release.unusual = self.inspector.unusual_python_files(&self.package).await?;
         }
