@@ -17,7 +17,7 @@ const DAMAGED: &str = "quorate-damaged";
 const PACK_FILES_MAX: usize = 3_000;
 
 /// The prefixes of the messages with which git reports a corrupt repository.
-const REPORTS: [&str; 19] = [
+const REPORTS: [&str; 21] = [
     "error: inflate: ",
     "error: packfile ",
     "error: index file ",
@@ -32,7 +32,9 @@ const REPORTS: [&str; 19] = [
     "fatal: loose object ",
     "fatal: bad object refs/",
     "fatal: missing object ",
+    "fatal: bad boolean config ",
     "fatal: bad config ",
+    "fatal: bad numeric config ",
     "fatal: bad shallow line",
     "fatal: unexpected line in ",
     "fatal: not a git repository",
