@@ -94,8 +94,9 @@ fn a_module_that_the_package_no_longer_ships_leaves_it_unchecked() {
 fn a_document_with_the_name_of_a_module_is_code() {
     let mut world = World::new(Lock::Npm);
     let module = [("notice.js".to_owned(), CODE.to_owned())];
-    tag_with(&world, "1.0.0", &[manifest("1.0.0", &json!({})), module.clone()].concat(), 0);
-    let pin = world.upload_with("bravo", "1.0.0", CODE, &[module[0].clone(), ("notice".to_owned(), INJECTED.to_owned())], 100);
+    world.release("bravo", "1.0.0", 300);
+    tag_with(&world, "1.1.0", &[manifest("1.1.0", &json!({})), module.clone()].concat(), 100);
+    let pin = world.upload_with("bravo", "1.1.0", CODE, &[module[0].clone(), ("notice".to_owned(), INJECTED.to_owned())], 100);
     world.pin(&[pin]);
     let (code, table, notes) = scan(&world, &[]);
     assert!(code == Some(1) && table.contains(INJECTED), "{table}{notes}");
