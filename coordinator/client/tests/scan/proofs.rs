@@ -108,6 +108,7 @@ fn uploads_after_the_pinned_version_make_no_change_look_usual() {
     for (changed, keeps_module, days, expected) in [
         (json!({}), false, 20, "removed-member downgrade"),
         (json!({ "dependencies": { "alpha": "1.0.0" } }), true, 20, "unexplained-member downgrade"),
+        (json!({ "browserify": { "transform": ["./index.js"] } }), true, 20, "unknown-setting downgrade"),
         (json!({ "repository": null }), true, 400, "no-commit strong"),
     ] {
         let mut world = World::new(Lock::Npm);
@@ -123,6 +124,55 @@ fn uploads_after_the_pinned_version_make_no_change_look_usual() {
         world.pin(&[pin]);
         let (code, package) = first_package(&world, &[]);
         assert!(code == 3 && signals(&package).contains(&expected.to_owned()), "{expected}: {package}");
+    }
+}
+
+#[test]
+fn scripts_in_an_entry_of_the_lock_file_are_an_error() {
+    let (world, _) = World::upgraded(Lock::Npm);
+    edit_lock(&world, |entry| {
+        if entry["version"] == "1.0.0" {
+            entry["scripts"] = json!({ "postinstall": "true" });
+        }
+    });
+    let (code, table, notes) = scan_changes(&world, &[]);
+    assert!(code == Some(3) && table.contains("`scripts`"), "{table}{notes}");
+}
+
+#[test]
+fn any_changed_script_is_held_if_the_package_has_an_install_script() {
+    for (hook, expected) in [("postinstall", 3), ("prepack", 0)] {
+        let with_test = |version: &str, test: &str| manifest(version, &json!({ "scripts": { hook: "node index.js", "test": test } }));
+        let mut world = World::new(Lock::Npm);
+        for (version, test, days) in [("1.0.0", "true", 300), ("1.1.0", "false", 100)] {
+            tag_with(&world, version, &with_test(version, "true"), days);
+            let pin = world.upload_with("bravo", version, CODE, &with_test(version, test), days);
+            world.pin(&[pin]);
+        }
+        let (code, package) = first_package(&world, &[]);
+        assert_eq!(code, expected, "{package}");
+    }
+}
+
+#[test]
+fn an_added_file_that_is_no_code_is_unchecked_if_it_can_affect_other_code() {
+    let module = ("lib/check.js".to_owned(), "check();\n".to_owned());
+    for (lock, path, expected) in
+        [(Lock::Uv, "bravo/notes.txt", "checked"), (Lock::Uv, "alpha/notes.txt", "unchecked"), (Lock::Npm, "lib/package.json", "unchecked")]
+    {
+        let mut world = World::new(lock);
+        let mut files = vec![(path.to_owned(), json!({ "type": "module" }).to_string())];
+        if lock == Lock::Npm {
+            tag_with(&world, "1.0.0", &[manifest("1.0.0", &json!({})), [module.clone()]].concat(), 100);
+            files.push(module.clone());
+        } else {
+            world.tag("bravo", "1.0.0", CODE, 100);
+        }
+        let pin = world.upload_with("bravo", "1.0.0", CODE, &files, 100);
+        world.pin(&[pin]);
+        let (_, report, notes) = scan(&world, &["--format=json"]);
+        let report: Value = serde_json::from_str(&report).unwrap();
+        assert_eq!(report["packages"][0]["evidence"], expected, "{path}: {report}{notes}");
     }
 }
 

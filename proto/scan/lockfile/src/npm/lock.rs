@@ -52,6 +52,8 @@ struct Package {
     cpu: Vec<String>,
     #[serde(default, deserialize_with = "words")]
     libc: Vec<String>,
+    /// npm never writes this member, but runs its install scripts.
+    scripts: Option<serde::de::IgnoredAny>,
 }
 
 #[derive(Deserialize)]
@@ -150,7 +152,13 @@ pub(crate) fn parse(text: &str) -> Result<Parts, String> {
     };
     let by_name = tree(dependencies).map(of_name);
     let Some(packages) = packages else { return Ok(by_name.collect()) };
-    let by_folder = packages.into_iter().map(|(folder, value)| match from_value(value).map(|package| of_folder(&folder, package)) {
+    let read = |folder: &str, package: Package| match package.scripts {
+        Some(_) if folder.contains("node_modules/") => {
+            Err("it has `scripts`, which npm runs in place of the package's: remove them".to_owned())
+        }
+        _ => Ok(of_folder(folder, package)),
+    };
+    let by_folder = packages.into_iter().map(|(folder, value)| match from_value(value).and_then(|package| read(&folder, package)) {
         Ok(None) => Met::Nothing,
         entry => Met::at(lines.of_json(value), entry.map(Option::unwrap_or_default)),
     });
@@ -192,7 +200,7 @@ fn tree(top: Option<Listed<'_>>) -> impl Iterator<Item = (String, &RawValue, Res
 
 /// The entry of a folder. `None` for the project's own folders, which are not below `node_modules` and come from nowhere.
 fn of_folder(folder: &str, package: Package) -> Option<Entry> {
-    let Package { name, version, resolved, integrity, patched, link, dev, optional, dev_optional, in_bundle, os, cpu, libc } = package;
+    let Package { name, version, resolved, integrity, patched, link, dev, optional, dev_optional, in_bundle, os, cpu, libc, .. } = package;
     let is_fetched = resolved.as_ref().is_some_and(|place| place.contains("://"));
     let installed = folder.rsplit_once("node_modules/").map(|(_, name)| name).or(is_fetched.then_some(folder))?;
     let name = name.as_deref().unwrap_or(installed);

@@ -1,6 +1,6 @@
 //! The packaging rules for npm: what packaging tools write into `package.json`, and which fields can cause code to run. Does no I/O.
 
-pub(super) mod settings;
+pub(crate) mod settings;
 
 use std::collections::{BTreeMap, BTreeSet};
 

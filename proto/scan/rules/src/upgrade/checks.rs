@@ -13,6 +13,7 @@ use crate::actions::code::{ActionCode, ActionKind};
 use crate::contents::file_kinds::{extension, is_compiled, is_inert};
 use crate::contents::{Contents, Declared, Field, PackageFile, REGISTRY_ENTRY, Role};
 use crate::origins::{Evidence, FileOrigins};
+use crate::packaging::npm::{self, MANIFEST};
 
 /// The name under which a fault of the whole package is listed. No path in an archive begins with a slash.
 const WHOLE_ARCHIVE: &str = "/archive";
@@ -61,12 +62,17 @@ struct Checker<'a> {
     origins: &'a FileOrigins,
     commit: Option<&'a str>,
     inert: BTreeSet<usize>,
+    /// The top-level directories that have code.
+    module_folders: BTreeSet<&'a str>,
 }
 
 impl FileChecks {
     /// Checks the files of a package against the release's `commit`, if it has one. No file is unexplained before [`Self::concluded`].
     pub fn of(evidence: &Evidence<'_>, origins: &FileOrigins, commit: Option<&str>) -> Self {
-        let checker = Checker { evidence, origins, commit, inert: evidence.inert_files() };
+        let inert = evidence.inert_files();
+        let code = evidence.published.members.iter().enumerate().filter(|(place, file)| file.is_code() && !inert.contains(place));
+        let module_folders = code.map(|(_, file)| file.top()).collect();
+        let checker = Checker { evidence, origins, commit, inert, module_folders };
         let mut listed = BTreeMap::new();
         let mut committed_paths = BTreeMap::new();
         for (place, file) in evidence.published.members.iter().enumerate() {
@@ -226,6 +232,7 @@ impl Checker<'_> {
 
         let origin = match &file.role {
             Role::Metadata => FileOrigin::NotCode,
+            _ if !is_committed && self.can_affect_other_code(file) => self.unchecked_origin(place, file),
             _ if self.inert.contains(&place) || is_marker(file) => FileOrigin::NotCode,
             _ if is_committed => FileOrigin::Commit,
             Role::Manifest(_) if undeclared.is_empty() && differing_settings.is_empty() && self.commit.is_some() => FileOrigin::Manifest,
@@ -241,6 +248,21 @@ impl Checker<'_> {
         let tree = self.evidence.tree;
         let is_in_its_place = tree.has_in_place(file) || (!file.is_code() && tree.has_by_name(file));
         self.commit.is_some() && !self.origins.unproven.contains(&place) && tree.has(file) && is_in_its_place
+    }
+
+    /// Returns whether a file that is no code itself can change what other code does.
+    ///
+    /// All wheels share one directory, so a file outside of the package's own directories can overwrite one of another package. The `type`
+    /// in a nested `package.json` decides how Node.js parses the modules below it.
+    fn can_affect_other_code(&self, file: &PackageFile) -> bool {
+        let Evidence { packer, published, tree, .. } = *self.evidence;
+        if !published.has_top_folder {
+            let is_data = file.role == Role::Plain && !file.top().is_empty() && !file.top().ends_with(".dist-info");
+            return packer.is_unpacked() && is_data && !self.module_folders.contains(file.top());
+        }
+        let Some(folder) = file.path.strip_suffix(MANIFEST).filter(|folder| folder.ends_with('/')) else { return false };
+        let is_module = |other: &PackageFile| other.path.starts_with(folder) && extension(&other.path) == "js" && tree.has_in_place(other);
+        npm::settings::of(file.content()).contains_key("type") && published.members.iter().any(is_module)
     }
 
     fn unchecked_origin(&self, place: usize, file: &PackageFile) -> FileOrigin {

@@ -95,7 +95,14 @@ impl Package<'_> {
         let history = &self.comparison.history;
         let mut package = Package { other_origins: self.other_origins.clone(), ..Package::of(self.comparison, self.files) };
         let with_commit = Box::pin(history.with_commit(base)).await?;
+        let mut signals = Vec::new();
         let earlier = if let Some(release) = with_commit.first() {
+            if !self.files.is_verified {
+                let alone = |evidence: &Evidence<'_>| {
+                    proofs::missing(&Evidence { baselines: &[&release.baseline], ..*evidence }, &self.comparison.structure)
+                };
+                signals = self.comparison.with_evidence(None, alone);
+            }
             package.reopen_fields(&release.baseline);
             if history.depth == Depth::AllSignals {
                 Box::pin(package.read_commits(&with_commit)).await?;
@@ -109,7 +116,7 @@ impl Package<'_> {
             EarlierReleases::WithoutCommits { version: upload.version, previous, founders: Vec::new(), has_lost_commit: false }
         };
         let facts = Box::pin(package.history(earlier, None)).await?;
-        let signals = package.with_upload(|upload| detect(Observations::Package(upload, &facts))).departures;
+        signals.extend(package.with_upload(|upload| detect(Observations::Package(upload, &facts))).departures);
         Ok(SinceBase { signals, is_off_branch: package.commits.is_off_branch() })
     }
 }

@@ -7,7 +7,7 @@ use serde::Deserialize;
 use serde::de::{Deserializer, MapAccess, Visitor};
 use serde_json::Value;
 
-use super::{DEPENDENCIES, ENTRY_POINTS, is_unset};
+use super::{DEPENDENCIES, ENTRY_POINTS, INSTALL_SCRIPTS, is_unset};
 use crate::packaging::{Settings, differing_keys};
 
 /// The keys that only describe the package or matter to its developers. Release tools add or rewrite many of them.
@@ -40,7 +40,7 @@ const DESCRIPTIVE: [&str; 26] = [
     "version",
 ];
 /// Further keys whose removal changes what is installed or loaded.
-const ACTED_ON: [&str; 4] = ["bin", "config", "peerDependenciesMeta", "type"];
+const ACTED_ON: [&str; 5] = ["bin", "config", "gypfile", "peerDependenciesMeta", "type"];
 
 /// Keys that release tools add or change, and that cannot make any tool run code that the package would not run without them.
 const HARMLESS: [&str; 12] = [
@@ -64,6 +64,7 @@ pub(super) struct CommittedSettings {
     own: Settings,
     /// The settings under `publishConfig`, with which some packaging tools replace those at the top level.
     replacements: Settings,
+    scripts: Settings,
 }
 
 /// A JSON value that keeps the order of its keys, because Node.js takes the first matching condition of `exports`.
@@ -92,14 +93,15 @@ impl CommittedSettings {
             Some((_, Ordered::Object(entries))) => entries.settings(),
             _ => Settings::new(),
         };
-        Self { own: entries.settings(), replacements }
+        Self { own: entries.settings(), replacements, scripts: entries.scripts() }
     }
 
     /// Returns the keys of the settings that the `published` manifest adds, changes or removes.
     pub(super) fn differing(&self, published: &[u8]) -> BTreeSet<String> {
-        let published = of(published);
-        let mut keys = differing_keys(&published, &self.own);
-        keys.retain(|key| published.get(key).map_or(!may_be_removed(key), |value| self.replacements.get(key) != Some(value)));
+        let settings = of(published);
+        let mut keys = differing_keys(&settings, &self.own);
+        keys.retain(|key| settings.get(key).map_or(!may_be_removed(key), |value| self.replacements.get(key) != Some(value)));
+        keys.extend(self.changed_scripts(published));
         keys
     }
 
@@ -108,7 +110,17 @@ impl CommittedSettings {
         let known = [&DEPENDENCIES[..], &ENTRY_POINTS, &HARMLESS, &["bin", "directories"]].concat();
         let is_known = |key: &str| known.contains(&key) || key.split_once('.').is_some_and(|(table, _)| DEPENDENCIES.contains(&table));
         let is_committed = |key: &String, value: &String| [&self.own, &self.replacements].iter().any(|own| own.get(key) == Some(value));
-        of(published).into_iter().filter(|(key, value)| !is_known(key) && !is_committed(key, value)).map(|(key, _)| key).collect()
+        let others = of(published).into_iter().filter(|(key, value)| !is_known(key) && !is_committed(key, value));
+        others.map(|(key, _)| key).chain(self.changed_scripts(published)).collect()
+    }
+
+    /// Returns the scripts that `published` adds or changes, if it keeps an install script of the commit, which can run any other script.
+    fn changed_scripts(&self, published: &[u8]) -> Vec<String> {
+        let mut scripts = Entries::parse(published).scripts();
+        let has_install_script = INSTALL_SCRIPTS.iter().any(|name| scripts.contains_key(*name) && self.scripts.contains_key(*name));
+        scripts
+            .retain(|name, text| has_install_script && !INSTALL_SCRIPTS.contains(&name.as_str()) && self.scripts.get(name) != Some(text));
+        scripts.keys().map(|name| format!("scripts.{name}")).collect()
     }
 }
 
@@ -121,6 +133,13 @@ fn may_be_removed(key: &str) -> bool {
 impl Entries {
     fn parse(text: &[u8]) -> Self {
         serde_json::from_slice(text.strip_prefix(b"\xef\xbb\xbf").unwrap_or(text)).unwrap_or_default()
+    }
+
+    fn scripts(&self) -> Settings {
+        match self.0.iter().rfind(|(key, _)| key == "scripts") {
+            Some((_, Ordered::Object(scripts))) => scripts.0.iter().map(|(name, text)| (name.clone(), text.to_string())).collect(),
+            _ => Settings::new(),
+        }
     }
 
     fn settings(&self) -> Settings {

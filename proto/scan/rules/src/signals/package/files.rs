@@ -28,7 +28,7 @@ const MODULES: [&str; 6] = ["py", "js", "cjs", "mjs", "json", "rs"];
 
 /// Returns whether removing the file at `path` can change what a package does. Frameworks search a jar for any of its resources.
 pub(crate) fn is_module(path: &str, packaging: &dyn PackagingRules) -> bool {
-    MODULES.contains(&extension(path)) || !(packaging.is_unpacked() || is_inert(path, b""))
+    MODULES.contains(&extension(path)) || path == "pyproject.toml" || !(packaging.is_unpacked() || is_inert(path, b""))
 }
 
 impl<'a> ReleaseComparison<'a> {
