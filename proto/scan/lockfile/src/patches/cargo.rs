@@ -5,12 +5,13 @@
 use std::io::ErrorKind::{NotADirectory, NotFound};
 use std::path::Path;
 
-use quorate_proto::{Digest, PackageType};
+use quorate_proto::Digest;
 use toml::{Table, Value};
 
+use crate::decode;
+use crate::hosts::is_fetched;
 use crate::project::{Item, Open, Refusal};
 use crate::syntax::from_toml;
-use crate::{Source, decode};
 
 const CONFIGURATIONS: [&str; 2] = [".cargo/config", ".cargo/config.toml"];
 /// The keys that override crates, or that name further files with settings.
@@ -23,12 +24,9 @@ pub(super) fn mark(lock_file: &Path, items: &mut [Item], open: Open<'_>) {
     if !lock_file.ends_with("Cargo.lock") {
         return;
     }
-    let is_crate = |item: &&mut Item| {
-        item.entry.source == Some(Source::Registry) && item.entry.purl.as_ref().is_some_and(|purl| purl.kind() == Some(PackageType::Cargo))
-    };
     let paths = lock_file.ancestors().skip(1).flat_map(|directory| CONFIGURATIONS.map(|name| directory.join(name)));
     let overrides: Vec<_> = paths.filter_map(|path| overrides_in(&path, open)).collect();
-    for item in items.iter_mut().filter(is_crate).filter(|_| !overrides.is_empty()) {
+    for item in items.iter_mut().filter(|item| !overrides.is_empty() && is_fetched(&item.entry)) {
         item.entry.patched = true;
         item.entry.installation.fingerprints.extend(overrides.iter().copied());
     }

@@ -133,8 +133,7 @@ fn a_changed_manifest_does_not_report_the_unread_entries_of_an_unchanged_lock_fi
 
 #[test]
 fn a_crate_is_patched_if_the_projects_cargo_settings_may_replace_it_with_a_directory() {
-    let lock =
-        "version = 3\n[[package]]\nname = 'a'\nversion = '1.0.0'\nsource = 'registry+https://github.com/rust-lang/crates.io-index'\n";
+    let lock = "version = 3\n[[package]]\nname = 'a'\nversion = '1.0.0'\nsource = 'sparse+https://registry.example/'\n";
     let mirror = "[source.crates-io]\nreplace-with = 'other'\n[source.other]\nregistry = 'sparse+https://registry.example/'\n";
     for (path, settings, is_patched) in [
         ("app/.cargo/config.toml", "[alias]\nx = 'run'", false),
