@@ -12,6 +12,7 @@ from pathlib import Path
 
 from bench import HIJACKS, WORKERS, Hijack, Run, Scan, Scanner, SetupError, commit_project
 from blind_network import running_network
+from faults import GIT, Fault, write_git_wrapper
 from fixtures import OWNER, Release
 from hosts import Host
 from locks import project_files, write_files
@@ -70,6 +71,17 @@ def with_options(*options: str) -> Callable[[Subject], Scan]:
     return lambda subject: subject.scanner().scan(*options)
 
 
+def with_broken_git(*options: str) -> Callable[[Subject], Scan]:
+    """The evidence of others may stand in for a comparison that fails, so it must also be tried without one."""
+
+    def scan(subject: Subject) -> Scan:
+        wrapper = subject.run.new_directory()
+        write_git_wrapper(wrapper, Fault(GIT, "fetch", 1, "killed", is_lasting=True))
+        return replace(subject.scanner(), first_in_path=wrapper).scan(*options)
+
+    return scan
+
+
 LOCAL_ADDITIONS: dict[str, Callable[[Subject], Scan]] = {
     "own-cache": with_own_cache,
     "cache-of-earlier-release": with_cache_of_earlier_release,
@@ -125,10 +137,10 @@ def check(run: Run) -> Counter[str]:
         host.hidden = {subject.repository for subject in subjects}
         network.judge([subject.releases[-1] for subject in subjects])
         host.hidden = set()
-        additions = LOCAL_ADDITIONS | {
-            "coordinator": with_options(f"--server={network.server}", f"--policy={network.policy}"),
-            "pack": with_options(f"--pack={network.write_pack()}", f"--policy={network.policy}"),
-        }
+        additions = dict(LOCAL_ADDITIONS)
+        for name, source in {"coordinator": f"--server={network.server}", "pack": f"--pack={network.write_pack()}"}.items():
+            options = (source, f"--policy={network.policy}")
+            additions |= {name: with_options(*options), f"{name}-and-broken-git": with_broken_git(*options)}
         counts = sum(pool.map(lambda subject: outcomes(subject, additions), subjects), Counter[str]())
     if not counts:
         raise SetupError(f"--only names no addition; choose from {', '.join(additions)}")

@@ -13,7 +13,7 @@ from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
 
-from bench import AGES, HIJACKS, WORKERS, Hijack, Run, Scan, Scanner, SetupError
+from bench import AGES, HIJACKS, Hijack, Run, Scan, Scanner, SetupError
 from hosts import GIT_HOST, REGISTRY, Host, Reply, Request
 from locks import project_files, write_files
 
@@ -215,8 +215,10 @@ def try_hijack(run: Run, hijack: Hijack) -> Counter[str]:
 
 
 def check(run: Run) -> Counter[str]:
-    with ThreadPoolExecutor(WORKERS) as pool:
-        outcomes = sum(pool.map(partial(try_hijack, run), chosen_hijacks(run)), Counter[str]())
+    hijacks = chosen_hijacks(run)
+    # A scan with a fault mostly waits for its retries, so all releases are tried at once.
+    with ThreadPoolExecutor(len(HIJACKS)) as pool:
+        outcomes = sum(pool.map(partial(try_hijack, run), hijacks), Counter[str]())
     if not outcomes["held"] + outcomes["violated"]:
         raise SetupError("no fault was reached; if you passed --only, these programs may lack that step")
     return outcomes

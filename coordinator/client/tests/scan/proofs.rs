@@ -57,6 +57,15 @@ fn a_change_that_removes_the_hashes_or_names_a_new_host_is_held() {
 }
 
 #[test]
+fn a_new_host_is_held_even_if_a_hash_pins_the_file() {
+    let (world, _) = World::upgraded(Lock::Uv);
+    let lock = std::fs::read_to_string(world.path("project/uv.lock")).unwrap();
+    world.write("project/uv.lock", &lock.replace(&format!("url = \"{}", world.server.url), "url = \"https://other.example"));
+    let (code, table, notes) = scan_changes(&world, &[]);
+    assert!(code == Some(3) && table.contains("now comes from other.example"), "{table}{notes}");
+}
+
+#[test]
 fn a_setting_that_the_commit_lacks_is_held_at_any_age_unless_it_is_harmless_or_usual() {
     let unknown = json!({ "browserify": { "transform": ["./index.js"] } });
     for (earlier, own, is_held) in
@@ -157,9 +166,12 @@ fn any_changed_script_is_held_if_the_package_has_an_install_script() {
 #[test]
 fn an_added_file_that_is_no_code_is_unchecked_if_it_can_affect_other_code() {
     let module = ("lib/check.js".to_owned(), "check();\n".to_owned());
-    for (lock, path, expected) in
-        [(Lock::Uv, "bravo/notes.txt", "checked"), (Lock::Uv, "alpha/notes.txt", "unchecked"), (Lock::Npm, "lib/package.json", "unchecked")]
-    {
+    for (lock, path, expected) in [
+        (Lock::Uv, "bravo/notes.txt", "checked"),
+        (Lock::Uv, "alpha/notes.txt", "unchecked"),
+        (Lock::Uv, "notes.txt", "unchecked"),
+        (Lock::Npm, "lib/package.json", "unchecked"),
+    ] {
         let mut world = World::new(lock);
         let mut files = vec![(path.to_owned(), json!({ "type": "module" }).to_string())];
         if lock == Lock::Npm {

@@ -101,7 +101,7 @@ impl Pypi {
 
     /// The files of a release whose digests the index names.
     pub async fn files(&self, package: &Purl) -> Result<Vec<(FileName, Digest)>, ListError> {
-        self.reader.files(package).await
+        Ok(self.reader.listing(package).await?.files)
     }
 
     /// The files of a release with these digests, see [`release::rebuildable`].

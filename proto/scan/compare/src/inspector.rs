@@ -10,12 +10,11 @@ mod package;
 mod provenance;
 pub mod upgrade;
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
 use quorate_proto::result::{NotAttemptedReason, Outcome};
-use quorate_proto::{ArtifactId, ArtifactSlot, Digest, FileName, PackageType, Purl, Timestamp};
+use quorate_proto::{ArtifactId, ArtifactSlot, FileName, PackageType, Purl, Timestamp};
 use quorate_registries::address::without_secret;
 use quorate_registries::cache::memory::MemoryFolder;
 
@@ -32,6 +31,7 @@ use crate::registry::go::{GoEnvSource, ModuleProxy};
 use crate::registry::maven::MavenRepository;
 use crate::registry::npm::NpmRegistry;
 use crate::registry::pypi::PypiIndex;
+use crate::registry::pypi::listing::PythonListing;
 use crate::registry::{Artifact, PackageRegistry, Registry};
 use crate::release::{ARTIFACT_BYTES_MAX, Release, chosen_file};
 use crate::services::Services;
@@ -167,22 +167,10 @@ impl Inspector {
         self.forges.advice_for_github(is_cloned).await
     }
 
-    /// Lists the files of a Python release, with the digests that its index states.
-    pub async fn python_files(&self, package: &Purl) -> Result<Vec<(FileName, Digest)>, InspectError> {
+    /// Lists the files of a Python release.
+    pub async fn python_listing(&self, package: &Purl) -> Result<PythonListing, InspectError> {
         let package = &without_secret(package);
-        self.pypi.files(package).await.map_err(InspectError::list(package))
-    }
-
-    /// Returns the digests of the files of a Python release that arrived late, or of which the previous release had no counterpart.
-    pub async fn unusual_python_files(&self, package: &Purl) -> Result<BTreeSet<Digest>, InspectError> {
-        let package = &without_secret(package);
-        self.pypi.unusual_files(package).await.map_err(InspectError::list(package))
-    }
-
-    /// Returns the local version, such as `1.0+cpu`, that installers take in place of a Python release if no hash pins it.
-    pub async fn local_python_version(&self, package: &Purl) -> Result<Option<String>, InspectError> {
-        let package = &without_secret(package);
-        self.pypi.local_version(package).await.map_err(InspectError::list(package))
+        self.pypi.listing(package).await.map_err(InspectError::list(package))
     }
 
     /// Returns the version that a package manager would install if the user did not specify a version.

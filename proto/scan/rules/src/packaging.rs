@@ -49,6 +49,7 @@ mod tests {
             (r#"{ "exports": { "node": "a", "default": "b" } }"#, r#"{ "exports": { "default": "b", "node": "a" } }"#, true),
             (r#"{ "main": "safe.js" }"#, "{}", true),
             (r#"{ "config": { "verify": true } }"#, "{}", true),
+            (r#"{ "gypfile": false }"#, "{}", true),
             (r#"{ "dependencies": { "guard": "1" } }"#, r#"{ "dependencies": {} }"#, true),
             (r#"{ "binary": { "host": "ours" } }"#, r#"{ "binary": { "host": "theirs" } }"#, true),
             (r#"{ "type": "module", "main": "a.js" }"#, r#"{ "main": "a.js", "type": "module", "gitHead": "0", "_id": "a" }"#, false),

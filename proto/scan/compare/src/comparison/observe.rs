@@ -2,7 +2,7 @@
 //!
 //! This module only decides what is worth fetching. It raises no signal itself.
 
-mod further;
+mod beyond_previous;
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, PoisonError};
@@ -164,7 +164,7 @@ impl Observed<'_> {
             None => detect(Observations::FirstRelease),
         };
         let has_previous = history.as_ref().is_some_and(|history| matches!(history.earlier, EarlierReleases::WithCommits { .. }));
-        let further = Box::pin(package.further_signals(record.since.as_deref(), has_previous)).await?;
+        let further = Box::pin(package.signals_beyond_previous(record.since.as_deref(), has_previous)).await?;
         record = merged(record, further);
         for signal in &mut record.departures {
             Box::pin(package.name_commit(signal, history.as_ref())).await?;

@@ -2,12 +2,12 @@
 
 mod history;
 pub mod index;
+pub mod listing;
 pub mod manifest;
 pub mod release;
 mod scripts;
 pub mod search;
 mod unpublished;
-mod unusual;
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -15,7 +15,7 @@ use std::time::SystemTime;
 
 use pep440_rs::Version;
 use quorate_proto::result::NotAttemptedReason;
-use quorate_proto::{Digest, FileName, PackageType, Purl, Timestamp};
+use quorate_proto::{FileName, PackageType, Purl, Timestamp};
 use quorate_registries::cache::Currency;
 use quorate_registries::pypi::file_name::Distribution;
 use quorate_registries::pypi::simple::PublishedFile;
@@ -87,12 +87,6 @@ impl PypiIndex {
             .max_by_key(|version| (!version.any_prerelease(), version.clone()))
             .map(|version| version.to_string())
             .ok_or_else(|| no_release(package))
-    }
-
-    /// Returns the name and SHA-256 of each file of a release. Files for which the index lists no SHA-256 are left out.
-    pub async fn files(&self, package: &Purl) -> Result<Vec<(FileName, Digest)>, ListError> {
-        let project = self.index_for(package).await?.project(&release::project_of(package)?, Currency::Now).await?;
-        Ok(release::files_of(&project, package)?.into_iter().filter_map(|file| Some((file.name.clone(), file.sha256?))).collect())
     }
 
     /// Returns the `Generator` field of `wheel`, the wheel that was published together with a source distribution.

@@ -24,7 +24,10 @@ pub(super) fn mark(lock_file: &Path, items: &mut [Item], open: Open<'_>) {
     if !lock_file.ends_with("Cargo.lock") {
         return;
     }
-    let paths = lock_file.ancestors().skip(1).flat_map(|directory| CONFIGURATIONS.map(|name| directory.join(name)));
+    // A relative path does not name the directories above the current one, whose settings apply too.
+    let depth = std::path::absolute(lock_file).map_or(0, |path| path.ancestors().skip(1).count());
+    let directories = std::iter::successors(Some(lock_file.with_file_name("")), |directory| Some(directory.join("..")));
+    let paths = directories.take(depth).flat_map(|directory| CONFIGURATIONS.map(|name| directory.join(name)));
     let overrides: Vec<_> = paths.filter_map(|path| overrides_in(&path, open)).collect();
     for item in items.iter_mut().filter(|item| !overrides.is_empty() && is_fetched(&item.entry)) {
         item.entry.patched = true;

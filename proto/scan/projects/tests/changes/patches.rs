@@ -145,6 +145,8 @@ fn a_crate_is_patched_if_the_projects_cargo_settings_may_replace_it_with_a_direc
         let repository = Repository::with(&[("app/Cargo.lock", lock)]);
         repository.write(&[(path, settings)]);
         assert_eq!(patched(&repository).len(), usize::from(is_patched), "{settings}");
-        assert_eq!(repository.changed("").len(), usize::from(is_patched), "{settings}");
+        for root in ["", "app", "app/Cargo.lock"] {
+            assert_eq!(repository.changed(root).len(), usize::from(is_patched), "{root}: {settings}");
+        }
     }
 }

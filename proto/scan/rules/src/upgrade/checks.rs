@@ -257,7 +257,7 @@ impl Checker<'_> {
     fn can_affect_other_code(&self, file: &PackageFile) -> bool {
         let Evidence { packer, published, tree, .. } = *self.evidence;
         if !published.has_top_folder {
-            let is_data = file.role == Role::Plain && !file.top().is_empty() && !file.top().ends_with(".dist-info");
+            let is_data = file.role == Role::Plain && !file.top().ends_with(".dist-info");
             return packer.is_unpacked() && is_data && !self.module_folders.contains(file.top());
         }
         let Some(folder) = file.path.strip_suffix(MANIFEST).filter(|folder| folder.ends_with('/')) else { return false };

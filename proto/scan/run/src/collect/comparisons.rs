@@ -36,7 +36,7 @@ pub(super) async fn compare(
         cache: workspace.cache.clone(),
         package,
         entries,
-        has_failed: false,
+        failure: None,
     });
     let mut findings = Findings::new();
     let tasks = Task::unattested(tasks.filter(|task| !task.has_verdicts()).collect(), options, &mut findings).await?;
@@ -68,9 +68,11 @@ pub(super) async fn compare(
     let at_once = options.comparisons_at_once();
     Runner::default().overtaking(at_once.saturating_mul(2)).each_with_retry(tasks.clone(), at_once, start, ended).await?;
     drop(in_use);
-    let has_no_result =
-        |task: &Task| findings.get(&task.package).is_some_and(|release| release.failure.is_some() && release.files.is_empty());
-    let failed = tasks.into_iter().filter(has_no_result).map(|task| Task { has_failed: true, ..task }).collect();
+    let with_failure = |task: Task| {
+        let failure = findings.get(&task.package).filter(|release| release.files.is_empty())?.failure.clone()?;
+        Some(Task { failure: Some(failure), ..task })
+    };
+    let failed = tasks.into_iter().filter_map(with_failure).collect();
     let mut stand_ins = Findings::new();
     Task::unattested(failed, options, &mut stand_ins).await?;
     findings.extend(stand_ins);

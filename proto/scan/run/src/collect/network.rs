@@ -23,10 +23,11 @@ use quorate_tally::conclusion::Conclusion;
 use quorate_tally::pack::PackError;
 use quorate_tally::{Pack, Policy};
 
-use super::findings::{CheckedFile, is_against};
+use super::findings::{CheckedFile, CheckedRelease, is_against};
 use crate::select::project::Packages;
 use crate::select::public::public_releases;
 use crate::settings::advice::Advice;
+use crate::work::failure::Failure;
 use lookup::{KnownRelease, NetworkAnswer, NetworkLookup, NetworkQuery};
 
 /// What a coordinator or a pack knows about the project's releases. The default value knows nothing.
@@ -104,18 +105,25 @@ impl Network {
         // A conclusion counts if it flags the file, or if enough operators have examined the file and could tell anything about it.
         let is_informed = |file: &Conclusion| {
             let has_remark = file.details.caveat.is_some() || file.details.departure.is_some();
-            file.state.is_verified() || has_remark || self.may_stand_in(file.details.sources.contains(&SourceKind::Git))
+            file.state.is_verified() || has_remark || has_commit(file) || self.source() == Some(NetworkSource::Pack)
         };
         let is_decisive = |file: &Conclusion| (file.state.is_seen() && is_informed(file)) || is_against(file);
         known.conclusions.retain(|file| is_decisive(file) && !known.comparisons.iter().any(|compared| compared.supersedes(file)));
         self.releases.insert(package, known);
     }
 
-    /// Returns whether evidence that cannot replace a comparison on this machine counts if that comparison fails.
+    /// Returns whether evidence that cannot replace a comparison on this machine counts after that comparison's `failure`.
     ///
-    /// All evidence of a pack does, because a pack is meant to work offline.
-    fn may_stand_in(&self, has_commit: bool) -> bool {
-        has_commit || self.source() == Some(NetworkSource::Pack)
+    /// Evidence without a commit says nothing about the code. It counts only if it is in a pack and this machine cannot get the package,
+    /// because a pack is meant to work offline.
+    fn may_stand_in(&self, has_commit: bool, failure: &Failure) -> bool {
+        has_commit || (self.source() == Some(NetworkSource::Pack) && failure.lacks_package())
+    }
+
+    /// Removes the verdicts that must not let a release pass after its comparison on this machine has failed.
+    pub(crate) fn remove_weak_verdicts(&self, release: &mut CheckedRelease) {
+        let Some(failure) = &release.failure else { return };
+        release.files.retain(|file| !file.is_undecided_by_others() || self.may_stand_in(has_commit(&file.conclusion), failure));
     }
 
     pub(crate) fn source(&self) -> Option<NetworkSource> {
@@ -148,13 +156,13 @@ impl Network {
     /// Returns the release's files that a quorum has compared with a commit, and found nothing in. There are none if an operator objects to
     /// one of its files, because whoever changed that file could have changed the others too.
     ///
-    /// If `is_last_resort`, the comparison on this machine has failed, and those of earlier versions of Quorate count too.
-    pub(crate) fn undisputed(&self, package: &Purl, is_last_resort: bool) -> Vec<&ComparisonVerdict> {
+    /// After a `failure` of the comparison on this machine, those of earlier versions of Quorate count too.
+    pub(crate) fn undisputed(&self, package: &Purl, failure: Option<&Failure>) -> Vec<&ComparisonVerdict> {
         if self.has_objection(package) {
             return Vec::new();
         }
         let counts = |verdict: &ComparisonVerdict, answer| {
-            verdict.is_conclusive || (is_last_resort && self.may_stand_in(answer == ComparisonAnswer::Checked))
+            verdict.is_conclusive || failure.is_some_and(|failure| self.may_stand_in(answer == ComparisonAnswer::Checked, failure))
         };
         self.comparisons(package).iter().filter(|verdict| verdict.undisputed().is_some_and(|answer| counts(verdict, answer))).collect()
     }
@@ -209,6 +217,10 @@ impl Network {
             Some(self.comparison(package, &file.artifact)?.signals.clone())
         }
     }
+}
+
+fn has_commit(file: &Conclusion) -> bool {
+    file.details.sources.contains(&SourceKind::Git)
 }
 
 /// Returns whether a source comparison has found what operators flag a file for.

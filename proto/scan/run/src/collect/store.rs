@@ -124,6 +124,8 @@ impl<'a> EvidenceStore<'a> {
     }
 
     fn with_given(&self, package: &quorate_proto::Purl, own: CheckedRelease) -> CheckedRelease {
-        CheckedRelease { files: self.known.with_given(package, own.files), ..own }
+        let mut release = CheckedRelease { files: self.known.with_given(package, own.files), ..own };
+        self.known.network.remove_weak_verdicts(&mut release);
+        release
     }
 }

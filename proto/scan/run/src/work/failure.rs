@@ -41,6 +41,10 @@ pub(crate) enum Cause {
     NoRegistry,
     /// The registry has answered that it does not have the release.
     Unlisted,
+    /// A request to the registry has failed.
+    RegistryOutage,
+    /// No source comparison supports the package's ecosystem.
+    Unsupported,
     Other,
 }
 
@@ -73,6 +77,8 @@ impl Failure {
             _ if error.is::<OutOfTime>() => Cause::OutOfTime,
             Some(InspectError::List { source: ListError::Address(_), .. }) => Cause::NoRegistry,
             Some(InspectError::List { .. }) if is_about_package => Cause::Unlisted,
+            Some(InspectError::List { .. } | InspectError::Registry { .. }) => Cause::RegistryOutage,
+            Some(InspectError::Unsupported(_)) => Cause::Unsupported,
             _ => Cause::Other,
         };
         Self { cause, ..Self::caused_by(error, !is_about_package) }
@@ -81,6 +87,11 @@ impl Failure {
     /// Returns whether the error message says what to do, and merely scanning again would not help.
     pub(crate) const fn has_remedy(&self) -> bool {
         matches!(self.cause, Cause::OutOfTime | Cause::NoRegistry)
+    }
+
+    /// Returns whether this machine had no package to compare, as when it is offline.
+    pub(crate) const fn lacks_package(&self) -> bool {
+        matches!(self.cause, Cause::NoRegistry | Cause::Unlisted | Cause::RegistryOutage | Cause::Unsupported)
     }
 
     /// Returns whether the package gets a second try. One that has used up its time limit does not.

@@ -13,8 +13,8 @@ use quorate_rules::signals::settled::has_new_script;
 
 use super::{Listing, ReleaseHistory, has, owner};
 use crate::comparison::contents_of;
+use crate::comparison::locate::Located;
 use crate::error::{InspectError, answered};
-use crate::git::address::repository;
 use crate::memory::PreviousRelease;
 use crate::registry::Artifact;
 use crate::source::Candidate;
@@ -63,17 +63,16 @@ impl ReleaseHistory {
         self.releases.others.iter().find(|other| list_order(order, &other.version, pinned).is_eq())
     }
 
-    /// Returns whether the `pinned` release names a repository, and `own` is neither that one, nor where it has moved, nor of its owner.
-    pub(crate) async fn has_left_repository_of(&self, pinned: &Listing, own: Option<&str>) -> Result<bool, InspectError> {
+    /// Returns whether the `pinned` release names a repository, and the one that was `located` is neither of its owner nor its new home.
+    pub(crate) async fn has_left_repository_of(&self, pinned: &Listing, located: &Located) -> Result<bool, InspectError> {
         let Some(pinned) = self.download(pinned).await? else { return Ok(false) };
         let named = pinned.registry.repositories();
         let Some(first) = named.first() else { return Ok(false) };
-        let Some(own) = own else { return Ok(self.named().is_empty()) };
+        let Some(own) = located.candidates.first().map(|own| &own.source.uri) else { return Ok(self.named().is_empty()) };
         if named.iter().any(|old| owner(old).eq_ignore_ascii_case(owner(own))) {
             return Ok(false);
         }
-        let moved = self.upstream(first).await?.and_then(|upstream| repository(upstream.moved()?));
-        Ok(!has(moved.as_slice(), own))
+        Ok(!self.shows_move(first, own, located).await?)
     }
 
     /// Returns a much older release, if it lacks a script that `published` runs at installation or start-up.

@@ -54,37 +54,45 @@ enum Mention {
     Link,
 }
 
+fn is_url_of(url: &str, address: &str) -> bool {
+    repository(url).is_some_and(|named| named.eq_ignore_ascii_case(address))
+}
+
 impl ReleaseHistory {
     /// Returns whether a repository that earlier releases came from shows that the project has moved to the URL `named`.
-    ///
-    /// It does if it redirects to `named`, or if the package's manifest on its default branch names that URL instead of the old one.
     pub(super) async fn has_moved_to(&self, named: &str, located: &Located) -> Result<bool, InspectError> {
-        let is_named = |text: &str| repository(text).is_some_and(|address| address.eq_ignore_ascii_case(named));
-        if located.misses.iter().any(|miss| matches!(miss, Miss::Moved { to, .. } if is_named(to))) {
+        if located.misses.iter().any(|miss| matches!(miss, Miss::Moved { to, .. } if is_url_of(to, named))) {
             return Ok(true);
         }
-        let wanted = self.wanted().await?;
-        let folder = located.candidates.first().and_then(|nearest| nearest.directory.clone()).unwrap_or_default();
+        for address in &self.established {
+            if self.shows_move(address, named, located).await? {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Returns whether the repository `old` redirects to `named`, or the package's manifest on its default branch names that URL instead.
+    pub(super) async fn shows_move(&self, old: &str, named: &str, located: &Located) -> Result<bool, InspectError> {
+        let Some(upstream) = self.upstream(old).await? else { return Ok(false) };
         // A local mirror represents a redirect as a symbolic link, so both URLs then resolve to the same directory.
         let mirror = |address: &str| match self.context.services.git.location(address)? {
             Location::Folder(folder) => folder.canonicalize().ok(),
             Location::Forge(_) => None,
         };
-        for address in &self.established {
-            let Some(upstream) = self.upstream(address).await? else { continue };
-            if upstream.moved().is_some_and(is_named) || mirror(address).is_some_and(|old| mirror(named) == Some(old)) {
+        if upstream.moved().is_some_and(|to| is_url_of(to, named)) || mirror(old).is_some_and(|old| mirror(named) == Some(old)) {
+            return Ok(true);
+        }
+        let folder = located.candidates.first().and_then(|nearest| nearest.directory.clone()).unwrap_or_default();
+        for file in self.wanted().await?.manifest.files() {
+            let text = answered(upstream.at_tip(&path_in(&folder, file)).await)?.flatten().unwrap_or_default();
+            let text = String::from_utf8_lossy(&text);
+            let words = || text.split(['"', '\'', ' ', '\n']);
+            let links: Vec<_> = words().filter_map(repository).collect();
+            // Count this as a move only if the old URL is gone from the manifest. A manifest with both URLs merely links to the other
+            // repository.
+            if has(&links, named) && !has(&links, old) && !words().any(|word| is_short_for(word, old)) {
                 return Ok(true);
-            }
-            for file in wanted.manifest.files() {
-                let text = answered(upstream.at_tip(&path_in(&folder, file)).await)?.flatten().unwrap_or_default();
-                let text = String::from_utf8_lossy(&text);
-                let words = || text.split(['"', '\'', ' ', '\n']);
-                let links: Vec<_> = words().filter_map(repository).collect();
-                // Count this as a move only if the old URL is gone from the manifest. A manifest with both URLs merely links to the other
-                // repository.
-                if has(&links, named) && !has(&links, address) && !words().any(|word| is_short_for(word, address)) {
-                    return Ok(true);
-                }
             }
         }
         Ok(false)

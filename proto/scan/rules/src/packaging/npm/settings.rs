@@ -98,10 +98,11 @@ impl CommittedSettings {
 
     /// Returns the keys of the settings that the `published` manifest adds, changes or removes.
     pub(super) fn differing(&self, published: &[u8]) -> BTreeSet<String> {
-        let settings = of(published);
+        let published = Entries::parse(published);
+        let settings = published.settings();
         let mut keys = differing_keys(&settings, &self.own);
         keys.retain(|key| settings.get(key).map_or(!may_be_removed(key), |value| self.replacements.get(key) != Some(value)));
-        keys.extend(self.changed_scripts(published));
+        keys.extend(self.changed_scripts(&published));
         keys
     }
 
@@ -110,13 +111,14 @@ impl CommittedSettings {
         let known = [&DEPENDENCIES[..], &ENTRY_POINTS, &HARMLESS, &["bin", "directories"]].concat();
         let is_known = |key: &str| known.contains(&key) || key.split_once('.').is_some_and(|(table, _)| DEPENDENCIES.contains(&table));
         let is_committed = |key: &String, value: &String| [&self.own, &self.replacements].iter().any(|own| own.get(key) == Some(value));
-        let others = of(published).into_iter().filter(|(key, value)| !is_known(key) && !is_committed(key, value));
-        others.map(|(key, _)| key).chain(self.changed_scripts(published)).collect()
+        let published = Entries::parse(published);
+        let others = published.settings().into_iter().filter(|(key, value)| !is_known(key) && !is_committed(key, value));
+        others.map(|(key, _)| key).chain(self.changed_scripts(&published)).collect()
     }
 
     /// Returns the scripts that `published` adds or changes, if it keeps an install script of the commit, which can run any other script.
-    fn changed_scripts(&self, published: &[u8]) -> Vec<String> {
-        let mut scripts = Entries::parse(published).scripts();
+    fn changed_scripts(&self, published: &Entries) -> Vec<String> {
+        let mut scripts = published.scripts();
         let has_install_script = INSTALL_SCRIPTS.iter().any(|name| scripts.contains_key(*name) && self.scripts.contains_key(*name));
         scripts
             .retain(|name, text| has_install_script && !INSTALL_SCRIPTS.contains(&name.as_str()) && self.scripts.get(name) != Some(text));

@@ -167,3 +167,18 @@ fn words_of(member: &PackageFile) -> impl Iterator<Item = &str> {
     let has_words = extension(&member.path) == "class" || !content.contains(&0);
     content.utf8_chunks().take_while(move |_| has_words).flat_map(|chunk| words(chunk.valid()))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::packaging::maven::MavenPackaging;
+    use crate::packaging::pypi::PythonPackaging;
+
+    #[test]
+    fn build_settings_and_the_resources_of_a_jar_count_as_modules() {
+        assert!(is_module("pyproject.toml", &PythonPackaging));
+        assert!(!is_module("demo/security.xml", &PythonPackaging));
+        assert!(is_module("META-INF/security.xml", &MavenPackaging));
+        assert!(!is_module("META-INF/LICENSE", &MavenPackaging));
+    }
+}

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_inspect::Inspector;
+use quorate_inspect::registry::pypi::listing::PythonListing;
 use quorate_lockfile::Entry;
 use quorate_proto::account::Account;
 use quorate_proto::{Digest, FileName, Purl};
@@ -36,8 +37,8 @@ pub(super) struct Task {
     pub(super) package: Purl,
     /// All entries of dependency files that name the release.
     pub(super) entries: Vec<Entry>,
-    /// Whether the release's comparison on this machine has failed already.
-    pub(super) has_failed: bool,
+    /// Why the release's comparison on this machine has failed, if it has been tried already.
+    pub(super) failure: Option<Failure>,
 }
 
 impl Task {
@@ -109,15 +110,11 @@ impl Task {
         if let Some(chosen) = files::without_index(&self.package, &self.entries)? {
             return Ok(chosen);
         }
-        let listed = self.inspector.python_files(&self.package).await?;
-        if files::may_have_unpinned(&self.entries)
-            && let Some(local) = self.inspector.local_python_version(&self.package).await?
-        {
+        let PythonListing { files: listed, local_version, unusual } = self.inspector.python_listing(&self.package).await?;
+        if let Some(local) = local_version.filter(|_| files::may_have_unpinned(&self.entries)) {
             return Err(PackageProblem(format!("installers take its index's version {local} instead: pin that version, or a hash")).into());
         }
-        if !listed.is_empty() {
-            release.unusual = self.inspector.unusual_python_files(&self.package).await?;
-        }
+        release.unusual = unusual;
         self.choose_listed(listed, release)
     }
 

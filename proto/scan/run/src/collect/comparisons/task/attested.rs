@@ -49,13 +49,13 @@ impl Task {
     }
 
     fn may_be_attested(&self) -> bool {
-        !self.undisputed().is_empty() || !(self.has_failed || self.known.network.conclusions(&self.package).is_empty())
+        !self.undisputed().is_empty() || !(self.failure.is_some() || self.known.network.conclusions(&self.package).is_empty())
     }
 
     /// Returns the comparisons that may replace an inspection. There are none if the user wants every package inspected in full.
     fn undisputed(&self) -> Vec<&ComparisonVerdict> {
         let may_replace = self.known.project.standards.settled_before().is_some();
-        if may_replace { self.known.network.undisputed(&self.package, self.has_failed) } else { Vec::new() }
+        if may_replace { self.known.network.undisputed(&self.package, self.failure.as_ref()) } else { Vec::new() }
     }
 
     async fn attested_release(&self) -> Option<CheckedRelease> {

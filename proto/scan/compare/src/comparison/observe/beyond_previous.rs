@@ -28,7 +28,7 @@ impl SourceComparison {
 
 impl Package<'_> {
     /// Returns all of these signals. `previous` is the previous release's version, and `has_commit` says whether its commit was found.
-    pub(super) async fn further_signals(&self, previous: Option<&str>, has_commit: bool) -> Result<Vec<Departure>, InspectError> {
+    pub(super) async fn signals_beyond_previous(&self, previous: Option<&str>, has_commit: bool) -> Result<Vec<Departure>, InspectError> {
         let mut found = if self.files.is_verified { Vec::new() } else { Box::pin(self.signals_of_its_own(has_commit)).await? };
         if let Some(previous) = previous {
             found.extend(Box::pin(self.signals_since_pin(previous)).await?);
@@ -58,8 +58,9 @@ impl Package<'_> {
     async fn signals_since_pin(&self, previous: &str) -> Result<Vec<Departure>, InspectError> {
         let Some(pinned) = self.comparison.history.pinned_before(previous) else { return Ok(Vec::new()) };
         let mut found = self.since(pinned).await?.signals;
-        let own = self.comparison.located.candidates.first().map(|own| own.source.uri.as_str());
-        if Box::pin(self.comparison.history.has_left_repository_of(pinned, own)).await? {
+        let SourceComparison { history, located, .. } = self.comparison;
+        if Box::pin(history.has_left_repository_of(pinned, located)).await? {
+            let own = located.candidates.first().map(|own| own.source.uri.as_str());
             found.extend(detect(Observations::LeftPinnedRepository(own)).departures);
         }
         Ok(found)
