@@ -11,6 +11,7 @@ mod diff;
 mod hosts;
 mod injection;
 mod malware;
+mod maven;
 mod origins;
 mod private;
 mod private_scopes;

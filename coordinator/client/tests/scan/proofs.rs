@@ -137,6 +137,18 @@ fn uploads_after_the_pinned_version_make_no_change_look_usual() {
 }
 
 #[test]
+fn a_removed_entry_point_is_held() {
+    let mut world = World::new(Lock::Npm);
+    for (version, published, days) in [("1.0.0", json!({ "browser": "index.js" }), 300), ("1.1.0", json!({}), 100)] {
+        tag_with(&world, version, &manifest(version, &json!({ "browser": "index.js" })), days);
+        let pin = world.upload_with("bravo", version, CODE, &manifest(version, &published), days);
+        world.pin(&[pin]);
+    }
+    let (code, package) = first_package(&world, &[]);
+    assert_eq!((code, signals(&package)), (3, vec!["unknown-setting downgrade".to_owned()]), "{package}");
+}
+
+#[test]
 fn scripts_in_an_entry_of_the_lock_file_are_an_error() {
     let (world, _) = World::upgraded(Lock::Npm);
     edit_lock(&world, |entry| {

@@ -104,7 +104,7 @@ impl<'a> Central<'a> {
             findings.add_harmless(AnomalyKind::NonCanonical, Some(self.name), "executable bit without a file type");
         }
         if kind != Kind::Directory && self.mode() & SET_ID_BITS != 0 {
-            findings.add(AnomalyKind::SpecialFile, Some(self.name), "set-user-id or set-group-id bit");
+            add(findings, AnomalyKind::SpecialFile, Some(self.name), "set-user-id or set-group-id bit".to_owned());
         }
         kind
     }

@@ -208,3 +208,12 @@ fn an_anomaly_in_both_files_is_no_difference() {
     let other = framed(&members, &Frame { comment: b"othr".to_vec(), ..Frame::default() });
     assert_eq!(compared(&published, &other, ZIP).level, Level::Different);
 }
+
+#[test]
+fn the_mode_that_old_maven_writes_is_harmless_only_on_a_directory() {
+    for (name, is_harmless) in [("pkg/d/", true), ("pkg/d", false)] {
+        let jar = with(Member::stored(name, b"").with(|member| member.external = 0o177_777 << 16));
+        let (_, structure) = quorate_normalize::members_with_structure(&jar, ZIP, &quorate_normalize::Limits::default(), 1 << 20).unwrap();
+        assert_eq!(structure.ambiguities.is_empty(), is_harmless, "{structure:?}");
+    }
+}

@@ -79,6 +79,8 @@ pub trait PackageRegistry: Registry {
     const PACKAGING: &'static dyn PackagingRules;
     /// Whether a rebuild can set the package's version itself, for projects whose committed manifest does not have the release's version.
     const STAMPS_VERSION: bool;
+    /// Whether the registry always lists a package's releases. If not, the repository's tags suggest versions for [`Self::history_with`].
+    const ALWAYS_LISTS_RELEASES: bool = true;
 
     /// Returns the URLs of the source repositories that the release's metadata names, most likely first.
     fn repositories(facts: &Self::Facts) -> &[String];
@@ -116,6 +118,15 @@ pub trait PackageRegistry: Registry {
     /// Lists the package's other releases, without downloading them.
     fn history(&self, release: &Release<Self::Facts>)
     -> impl Future<Output = Result<ReleaseList<Listed<Self::Listing>>, ListError>> + Send;
+
+    /// Like [`Self::history`], for a registry whose list may leave out the versions in `known`.
+    fn history_with(
+        &self,
+        release: &Release<Self::Facts>,
+        _known: KnownVersions<'_>,
+    ) -> impl Future<Output = Result<ReleaseList<Listed<Self::Listing>>, ListError>> + Send {
+        self.history(release)
+    }
 
     /// Looks up when the package that `dependency` refers to first appeared in the registry.
     fn age_of(&self, release: &Release<Self::Facts>, dependency: &Field) -> impl Future<Output = Result<NameAge, ListError>> + Send;
@@ -168,4 +179,13 @@ fn no_release(package: &Purl) -> ListError {
 async fn hints<T: Default + Send + 'static, E>(path: &Path, read: impl FnOnce(&Path) -> Result<T, E> + Send + 'static) -> T {
     let path = path.to_owned();
     tokio::task::spawn_blocking(move || read(&path).unwrap_or_default()).await.unwrap_or_default()
+}
+
+/// The versions of a package that are known from other sources than its registry.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct KnownVersions<'a> {
+    /// The version that the user's project had pinned.
+    pub pinned: Option<&'a str>,
+    /// The versions that have a tag in the package's repository.
+    pub tagged: &'a [String],
 }

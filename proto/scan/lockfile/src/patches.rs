@@ -1,9 +1,10 @@
-//! Finds the patches that npm, pnpm, Yarn, Bun and cargo apply to packages, and makes their contents part of the packages' entries.
+//! Finds the patches that npm, pnpm, Yarn, Bun, cargo and Go apply to packages, and makes their contents part of the packages' entries.
 //!
 //! The lock file alone is not enough. `npm install` applies the current content of a patch file, whatever hash the lock file has. Bun
 //! stores no hash, and even with `--frozen-lockfile` applies a patch that only `package.json` declares.
 
 mod cargo;
+mod go;
 
 use std::collections::{BTreeMap, HashMap};
 use std::io;
@@ -52,6 +53,7 @@ struct PnpmSettings {
 /// Returns an item for each manifest that may declare patches and cannot be read, and for each patch file that `open` refuses.
 pub fn mark(lock_file: &Path, items: &mut [Item], open: Open<'_>) -> Vec<Item> {
     cargo::mark(lock_file, items, open);
+    go::mark(lock_file, items, open);
     let is_npm = |entry: &Entry| entry.purl.as_ref().is_some_and(|purl| purl.kind() == Some(PackageType::Npm));
     let entries: Vec<_> = items.iter_mut().map(|item| &mut item.entry).filter(|entry| is_npm(entry)).collect();
     if entries.is_empty() {
@@ -111,7 +113,7 @@ fn digest_of(path: &Path, open: Open<'_>) -> io::Result<Digest> {
 /// Reads a file. A missing file counts as empty.
 fn read(path: &Path, open: Open<'_>) -> io::Result<Vec<u8>> {
     match open(path) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
+        Err(error) if matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::NotADirectory) => Ok(Vec::new()),
         content => content,
     }
 }

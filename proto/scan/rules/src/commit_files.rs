@@ -193,12 +193,12 @@ impl CommitFiles {
         self.declarations.get_or_init(|| packaging.declarations(&self.manifests)).as_deref()
     }
 
-    /// Returns the settings that the `published` manifests add or change and that are not known to be harmless, each with its manifest.
+    /// Returns the settings that the `published` manifests add, change or remove, and that are not known to be harmless, each with its manifest.
     pub(crate) fn unknown_settings(&self, published: &Contents, packaging: &dyn PackagingRules) -> BTreeSet<String> {
         let is_rewritten = |file: &&PackageFile| matches!(file.role, Role::Manifest(_)) && self.originals.contains_key(&file.path);
         let mut found = BTreeSet::new();
         for manifest in published.members.iter().filter(is_rewritten) {
-            let keys = self.declarations(packaging).map(|parsed| parsed.unknown_settings(manifest)).unwrap_or_default();
+            let keys = self.declarations(packaging).map(|parsed| parsed.unknown_settings(published, manifest)).unwrap_or_default();
             found.extend(keys.iter().map(|key| format!("{key} in {}", manifest.path)));
         }
         found

@@ -155,8 +155,8 @@ pub trait Declarations: Debug + Send + Sync {
         self.declares(field) == Declared::Yes
     }
 
-    /// Returns the keys that `manifest` adds or changes, and that are neither fields nor known to be harmless.
-    fn unknown_settings(&self, _manifest: &PackageFile) -> BTreeSet<String> {
+    /// Returns the keys that `manifest`, a file of `published`, adds, changes or removes, apart from added fields and harmless keys.
+    fn unknown_settings(&self, _published: &Contents, _manifest: &PackageFile) -> BTreeSet<String> {
         BTreeSet::new()
     }
 

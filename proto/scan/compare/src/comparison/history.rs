@@ -35,7 +35,7 @@ use crate::git::address::repository;
 use crate::git::hints::SearchHints;
 use crate::git::{Upstream, Wanted};
 use crate::memory::PreviousRelease;
-use crate::registry::{Artifact, ListedFile};
+use crate::registry::{Artifact, KnownVersions, ListedFile};
 use crate::release::{Release, release_of};
 use crate::source::{Candidate, ResolveError};
 use moves::Lead;
@@ -96,7 +96,12 @@ impl ReleaseHistory {
     /// Creates the history of `artifact` from the registry's list of releases and the earlier release that this machine has stored, if any.
     pub(super) async fn of(context: &Arc<Context>, artifact: &Artifact, depth: Depth) -> Result<Self, InspectError> {
         let release = &artifact.release;
-        let mut releases = artifact.registry.history().await.map_err(InspectError::list(&release.package))?;
+        let known = KnownVersions { pinned: context.pinned.as_deref(), tagged: &[] };
+        let mut releases = artifact.registry.history(known).await.map_err(InspectError::list(&release.package))?;
+        if releases.others.is_empty() && !artifact.registry.always_lists_releases() {
+            let tagged = &Box::pin(earlier::tagged_versions(context, artifact)).await?;
+            releases = artifact.registry.history(KnownVersions { tagged, ..known }).await.map_err(InspectError::list(&release.package))?;
+        }
         if let Some(pinned) = &context.pinned {
             let order = release.package.version_order();
             releases.note_pin(release.registry.published_at, |version| list_order(order, version, pinned).is_le());

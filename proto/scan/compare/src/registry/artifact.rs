@@ -15,7 +15,7 @@ use quorate_rules::contents::{Contents, Field, PackagingRules};
 use quorate_rules::releases::{NameAge, OtherRelease, ReleaseList};
 
 use super::fetch::release_in;
-use super::{ListError, Listed, PackageRegistry};
+use super::{KnownVersions, ListError, Listed, PackageRegistry};
 use crate::error::InspectError;
 use crate::git::Wanted;
 use crate::release::{ARTIFACT_BYTES_MAX, Release};
@@ -37,7 +37,8 @@ pub(crate) trait InRegistry: Send + Sync {
     fn repositories(&self) -> &[String];
     fn attestation(&self) -> Option<&Attestation>;
     fn entry_fields<'a>(&'a self, published: &'a Contents) -> BoxFuture<'a, Result<Vec<Field>, ListError>>;
-    fn history(&self) -> BoxFuture<'_, Result<ReleaseList<Box<dyn ListedFile>>, ListError>>;
+    fn always_lists_releases(&self) -> bool;
+    fn history<'a>(&'a self, known: KnownVersions<'a>) -> BoxFuture<'a, Result<ReleaseList<Box<dyn ListedFile>>, ListError>>;
     fn age_of<'a>(&'a self, dependency: &'a Field) -> BoxFuture<'a, Result<NameAge, ListError>>;
     fn install_scripts_of<'a>(&'a self, published: &'a Contents, dependency: &'a Field) -> BoxFuture<'a, Result<Vec<String>, ListError>>;
     fn wanted(&self) -> BoxFuture<'_, Result<Wanted<'_>, ResolveError>>;
@@ -84,13 +85,17 @@ impl<R: PackageRegistry> InRegistry for Downloaded<R> {
         self.registry.entry_fields(&self.release, published).boxed()
     }
 
-    fn history(&self) -> BoxFuture<'_, Result<ReleaseList<Box<dyn ListedFile>>, ListError>> {
+    fn always_lists_releases(&self) -> bool {
+        R::ALWAYS_LISTS_RELEASES
+    }
+
+    fn history<'a>(&'a self, known: KnownVersions<'a>) -> BoxFuture<'a, Result<ReleaseList<Box<dyn ListedFile>>, ListError>> {
         let erase = |OtherRelease { version, order, is_prerelease, published_at, file }| {
             let file: Box<dyn ListedFile> = Box::new(NotDownloaded { registry: self.registry.clone(), listed: file });
             OtherRelease { version, order, is_prerelease, published_at, file }
         };
         Box::pin(async move {
-            let ReleaseList { others, is_prerelease, has_deleted } = self.registry.history(&self.release).await?;
+            let ReleaseList { others, is_prerelease, has_deleted } = self.registry.history_with(&self.release, known).await?;
             Ok(ReleaseList { others: others.into_iter().map(erase).collect(), is_prerelease, has_deleted })
         })
     }

@@ -1,6 +1,6 @@
 //! `yarn.lock` of Yarn 1, and of later versions.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
 
 use percent_encoding::percent_decode_str;
 use serde::Deserialize;
@@ -24,7 +24,32 @@ pub(crate) fn classic(text: &str) -> Parts {
             Err(number) => Met::not_read(number, "it is neither a member nor a list"),
         }
     };
-    blocks(text).map(met).collect()
+    blocks(text).map(met).chain(unlocked_dependencies(text)).collect()
+}
+
+/// Finds the dependencies that no entry answers. Yarn 1 installs their newest version, even with `--frozen-lockfile`.
+fn unlocked_dependencies(text: &str) -> impl Iterator<Item = Met> {
+    let locked: HashSet<_> = blocks(text).flat_map(|((_, head), _)| requests(head)).collect();
+    let mut is_in_dependencies = false;
+    content_lines(text).filter_map(move |(number, line)| {
+        let Some(line) = line.strip_prefix("    ") else {
+            is_in_dependencies = member(line.trim()).is_some_and(|(key, _)| key == "dependencies" || key == "optionalDependencies");
+            return None;
+        };
+        let is_locked = member(line).is_some_and(|(name, range)| is_local(&range) || locked.contains(&format!("{name}@{range}")));
+        let reason = || format!("the dependency {} has no entry, so Yarn may install any version: run `yarn install`", line.trim());
+        (is_in_dependencies && !is_locked).then(|| Met::not_read(number, &reason()))
+    })
+}
+
+/// Reads the requests in the first line of an entry, such as `a@^1.0.0, "a@1 || 2":`.
+fn requests(head: &str) -> impl Iterator<Item = String> {
+    let mut rest = head.trim_end().trim_end_matches(':');
+    std::iter::from_fn(move || {
+        let request;
+        (request, rest) = word(rest.trim_start_matches([',', ' ']))?;
+        Some(request)
+    })
 }
 
 fn of_block(requests: &str, members: &BTreeMap<String, String>) -> Result<Entry, String> {
@@ -57,9 +82,13 @@ pub fn pins(text: &str) -> Vec<Pin> {
 /// A line with its number.
 type Line<'t> = (usize, &'t str);
 
+fn content_lines(text: &str) -> impl Iterator<Item = Line<'_>> {
+    (1..).zip(text.lines()).filter(|(_, line)| !line.trim().is_empty() && !line.trim_start().starts_with('#'))
+}
+
 /// Each line at the margin, with the members below it. Deeper lines list dependencies, and are left out.
 fn blocks(text: &str) -> impl Iterator<Item = (Line<'_>, Vec<Line<'_>>)> {
-    let mut lines = (1..).zip(text.lines()).filter(|(_, line)| !line.trim().is_empty() && !line.trim_start().starts_with('#')).peekable();
+    let mut lines = content_lines(text).peekable();
     std::iter::from_fn(move || {
         let head = lines.next()?;
         let below = std::iter::from_fn(|| lines.next_if(|(_, line)| line.starts_with(' ')));

@@ -150,3 +150,12 @@ fn a_crate_is_patched_if_the_projects_cargo_settings_may_replace_it_with_a_direc
         }
     }
 }
+
+#[test]
+fn a_go_module_is_patched_if_the_project_has_a_vendor_directory() {
+    let repository = Repository::with(&[("go.mod", "module app\ngo 1.20\nrequire git.example/a v1.0.0\n"), ("vendor", "")]);
+    assert_eq!(patched(&repository).len(), 0);
+    let repository = Repository::with(&[("go.mod", "module app\ngo 1.20\nrequire git.example/a v1.0.0\n")]);
+    repository.write(&[("vendor/modules.txt", "# git.example/a v1.0.0\n")]);
+    assert_eq!((patched(&repository).len(), repository.changed("").len()), (1, 1));
+}

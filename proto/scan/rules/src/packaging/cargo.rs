@@ -3,6 +3,7 @@
 mod features;
 pub mod index;
 mod other_keys;
+mod uses;
 
 use std::collections::BTreeSet;
 
@@ -15,6 +16,7 @@ use crate::contents::file_kinds::{extension, file_name, is_resource};
 use crate::contents::{Contents, Declarations, Declared, Field, Loading, Manifests, PackageFile, PackagingRules, Role};
 use crate::git::url::self_hosted_repository;
 use other_keys::OtherKeys;
+use uses::Uses;
 
 pub(super) const MANIFEST: &str = "Cargo.toml";
 const BUILD_SCRIPT: &str = "build.rs";
@@ -33,6 +35,7 @@ struct Committed {
     fields: BTreeSet<Field>,
     settings: Settings,
     other_keys: OtherKeys,
+    uses: Uses,
 }
 
 impl PackagingRules for CargoPackaging {
@@ -99,6 +102,7 @@ impl PackagingRules for CargoPackaging {
             settings: settings(&manifest, &fields),
             fields: fields.into_iter().collect(),
             other_keys: OtherKeys::of(&manifest),
+            uses: Uses::of(&manifest, &workspaces),
         }))
     }
 
@@ -116,19 +120,44 @@ impl Declarations for Committed {
         if self.fields.contains(field) { Declared::Yes } else { Declared::No }
     }
 
-    fn unknown_settings(&self, manifest: &PackageFile) -> BTreeSet<String> {
-        published_manifest(manifest).map(|published| OtherKeys::of(&published).beyond(&self.other_keys)).unwrap_or_default()
+    fn unknown_settings(&self, published: &Contents, file: &PackageFile) -> BTreeSet<String> {
+        let Some(manifest) = published_manifest(file) else { return BTreeSet::new() };
+        let own: BTreeSet<_> = fields(&manifest, &[]).into_iter().collect();
+        let removed = self.fields.difference(&own).filter(|field| !self.may_be_removed(field));
+        let mut keys: BTreeSet<_> = removed.map(|field| field.name.clone()).collect();
+        if has_build_script(published) && has_build_switched_off(&manifest) != self.settings.contains_key(NO_BUILD_SCRIPT) {
+            keys.insert("package.build".to_owned());
+        }
+        keys.extend(Uses::of(&manifest, &[]).differing(&self.uses));
+        keys.extend(OtherKeys::of(&manifest).beyond(&self.other_keys));
+        keys
     }
 
     fn differing_settings(&self, published: &Contents, manifest: &PackageFile) -> BTreeSet<String> {
         if manifest.path != MANIFEST {
             return BTreeSet::new();
         }
-        let has_build_script = published.members.iter().any(|file| file.path == BUILD_SCRIPT);
         let mut keys = differing_keys(&published_settings(manifest), &self.settings);
-        keys.retain(|key| has_build_script || key != NO_BUILD_SCRIPT);
-        &keys | &self.unknown_settings(manifest)
+        keys.retain(|key| has_build_script(published) || key != NO_BUILD_SCRIPT);
+        &keys | &self.unknown_settings(published, manifest)
     }
+}
+
+impl Committed {
+    /// Returns whether cargo may leave a field out when it packs: a program whose file is excluded, or a feature of a test dependency.
+    fn may_be_removed(&self, field: &Field) -> bool {
+        let dependency = field.value.split_once('/').map(|(key, _)| key.trim_end_matches('?'));
+        let is_for_tests = field.name.starts_with("features.") && dependency.is_some_and(|key| !self.uses.has(key));
+        is_for_tests || field.name.starts_with("bin.")
+    }
+}
+
+fn has_build_script(published: &Contents) -> bool {
+    published.members.iter().any(|file| file.path == BUILD_SCRIPT)
+}
+
+fn has_build_switched_off(manifest: &Table) -> bool {
+    package(manifest).and_then(|package| package.get("build")?.as_bool()) == Some(false)
 }
 
 /// Returns the table `[package]`, or `[project]`, its old name.
@@ -153,9 +182,8 @@ pub(super) fn published_settings(file: &PackageFile) -> Settings {
 
 /// Returns the settings that determine which code is compiled: the manifest's `fields`, and whether it switches the build script off.
 fn settings(manifest: &Table, fields: &[Field]) -> Settings {
-    let build = package(manifest).and_then(|package| package.get("build")?.as_bool());
     let keys = fields.iter().map(|field| format!("{} = {}", field.name, field.value));
-    keys.chain((build == Some(false)).then(|| NO_BUILD_SCRIPT.to_owned())).map(|key| (key, String::new())).collect()
+    keys.chain(has_build_switched_off(manifest).then(|| NO_BUILD_SCRIPT.to_owned())).map(|key| (key, String::new())).collect()
 }
 
 /// Returns whether the crate's manifest parses, and has no library, program or build script in the top-level directory `top`.
@@ -173,7 +201,7 @@ fn has_no_target(file: &Contents, top: &str) -> bool {
 fn fields(manifest: &Table, workspaces: &[Value]) -> Vec<Field> {
     let mut fields = Vec::new();
     for (key, own) in dependencies(manifest) {
-        let inherited = own.get("workspace").and_then(|_| workspaces.iter().find_map(|above| above.get("dependencies")?.get(key)));
+        let inherited = inherited(key, own, workspaces);
         fields.push(Field::new(Effect::Dependency, inherited.unwrap_or(own).get("package").and_then(Value::as_str).unwrap_or(key), ""));
         let features = inherited.into_iter().chain([own]).flat_map(|table| texts(table.get("features")));
         fields.extend(features.map(|feature| Field::new(Effect::EntryPoint, &format!("{key}.features"), feature)));
@@ -216,9 +244,13 @@ fn texts(list: Option<&Value>) -> impl Iterator<Item = &str> {
     list.and_then(Value::as_array).into_iter().flatten().filter_map(Value::as_str)
 }
 
+/// Returns the workspace's dependency that `own`, a dependency with the name `key`, inherits from.
+fn inherited<'a>(key: &str, own: &Value, workspaces: &'a [Value]) -> Option<&'a Value> {
+    own.get("workspace").and_then(|_| workspaces.iter().find_map(|above| above.get("dependencies")?.get(key)))
+}
+
 fn dependencies(manifest: &Table) -> impl Iterator<Item = (&String, &Value)> {
-    let targets = manifest.get("target").and_then(Value::as_table).into_iter().flat_map(Table::values).filter_map(Value::as_table);
-    targets.chain([manifest]).flat_map(|table| DEPENDENCIES.into_iter().filter_map(move |key| table.get(key)?.as_table())).flatten()
+    uses::dependencies(manifest).map(|(_, key, own)| (key, own))
 }
 
 #[cfg(test)]
@@ -247,6 +279,33 @@ mod tests {
             ("[dependencies]\nleaf = { workspace = true, features = ['a'] }", "[dependencies.leaf]\nfeatures = ['std', 'a']"),
         ] {
             assert_eq!(undeclared(source, published), [""; 0], "{published}");
+        }
+    }
+
+    #[test]
+    fn a_removed_or_moved_setting_is_unknown_unless_cargo_does_that_when_it_packs() {
+        let on = |target: &str| format!("[target.'cfg({target})'.dependencies]\nleaf = '1'");
+        for (source, published, expected) in [
+            ("build = false", "", "package.build"),
+            ("", "build = false", "package.build"),
+            ("[lib]\npath = 'src/real.rs'", "", "lib.path"),
+            ("[features]\ndefault = ['safe']", "[features]\ndefault = []", "features.default"),
+            ("[dependencies]\nleaf = '1'", "", "leaf"),
+            ("[dependencies]\nleaf = { optional = true }", "[dependencies.leaf]", "dependencies.leaf"),
+            ("[dependencies]\nleaf = '1'", "[dependencies.leaf]\ndefault-features = false", "dependencies.leaf"),
+            ("[dependencies]\nleaf = '1'", "[build-dependencies.leaf]", "dependencies.leaf"),
+            (&on("windows"), &on("unix"), "dependencies.leaf"),
+            (&on("any(a, b)"), &on("any(a,b)"), ""),
+            ("[build_dependencies]\nleaf = { default_features = false }", "[build-dependencies.leaf]\ndefault-features = false", ""),
+            ("[dependencies]\nleaf.workspace = true", "[dependencies.leaf]\ndefault-features = false", ""),
+            ("[features]\ndefault = ['tester/all']\n[[bin]]\nname = 'tool'", "[features]\ndefault = []", ""),
+        ] {
+            let [source, published] = [source, published].map(|rest| format!("[package]\nname = 'demo'\n{rest}"));
+            let above = vec!["[workspace.dependencies]\nleaf = { default-features = false }".to_owned()];
+            let committed = CargoPackaging.declarations(&Manifests { own: [(MANIFEST.to_owned(), source)].into(), above }).unwrap();
+            let files = crate::testing::package(&CargoPackaging, "demo.crate", &[(MANIFEST, &published), (BUILD_SCRIPT, "")]);
+            let manifest = files.members.iter().find(|file| file.path == MANIFEST).unwrap();
+            assert_eq!(committed.unknown_settings(&files, manifest).into_iter().collect::<String>(), expected, "{published}");
         }
     }
 

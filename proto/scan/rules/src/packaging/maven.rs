@@ -3,6 +3,7 @@
 //! They say which files Maven writes into a jar, which files and fields can cause code to run, and which differences another JDK explains.
 
 pub mod class;
+pub mod gradle_module;
 pub mod pom;
 
 use std::collections::HashMap;
@@ -96,7 +97,9 @@ impl PackagingRules for MavenPackaging {
                 let running = main.iter().filter(|(name, _)| ENTRY_POINTS.contains(&name.to_ascii_lowercase().as_str()));
                 Role::Manifest(running.map(|(name, value)| Field::new(Effect::EntryPoint, name, value)).collect())
             }),
-            _ if is_signature || (path.starts_with("META-INF/maven/") && file_name(path) == "pom.properties") => Role::Metadata,
+            _ if is_signature || (path.starts_with("META-INF/maven/") && ["pom.properties", POM].contains(&file_name(path))) => {
+                Role::Metadata
+            }
             _ => Role::Plain,
         }
     }

@@ -143,7 +143,7 @@ impl Declarations for Committed {
         self.fields.contains(field)
     }
 
-    fn unknown_settings(&self, manifest: &PackageFile) -> BTreeSet<String> {
+    fn unknown_settings(&self, _: &Contents, manifest: &PackageFile) -> BTreeSet<String> {
         if manifest.path == MANIFEST { self.settings.unknown(manifest.content()) } else { BTreeSet::new() }
     }
 

@@ -1,7 +1,5 @@
 //! Finds the earlier releases that are needed only for detecting risk signals. SPEC track-record: Earlier releases.
 
-use std::cmp::Ordering;
-
 use quorate_proto::version::list_order;
 use quorate_rules::contents::Contents;
 use quorate_rules::judge::source_status::CommitMatch;
@@ -13,6 +11,7 @@ use quorate_rules::signals::settled::has_new_script;
 
 use super::{Listing, ReleaseHistory, has, owner};
 use crate::comparison::contents_of;
+use crate::comparison::context::Context;
 use crate::comparison::locate::Located;
 use crate::error::{InspectError, answered};
 use crate::memory::PreviousRelease;
@@ -25,6 +24,14 @@ pub(crate) struct Upload {
     pub(crate) baseline: Baseline,
     /// Whether this earlier release and the release being checked both name a repository that the package's older releases came from.
     pub(crate) names_repository: bool,
+}
+
+/// Returns the package's versions that have a tag in the repository that `artifact` names.
+pub(super) async fn tagged_versions(context: &Context, artifact: &Artifact) -> Result<Vec<String>, InspectError> {
+    let Some(address) = artifact.registry.repositories().first() else { return Ok(Vec::new()) };
+    let wanted = artifact.registry.wanted_without_members().await;
+    let services = &context.services;
+    Ok(answered(services.git.tagged_versions(address, &wanted, &services.cache).await)?.unwrap_or_default())
 }
 
 impl ReleaseHistory {
@@ -102,12 +109,12 @@ impl ReleaseHistory {
 
     /// Returns whether the registry lists no earlier release, although the repository that this release names has a tag for one.
     pub(crate) async fn has_only_lower_tags(&self) -> Result<bool, InspectError> {
-        let Some(address) = self.named().first().filter(|_| self.founders().is_empty()) else { return Ok(false) };
-        let services = &self.context.services;
-        let wanted = self.artifact.registry.wanted_without_members().await;
-        let order = self.artifact.release.package.version_order();
-        let versions = answered(services.git.tagged_versions(address, &wanted, &services.cache).await)?.unwrap_or_default();
-        Ok(versions.iter().any(|version| order.and_then(|order| order.compare(version, &wanted.version)).is_some_and(Ordering::is_lt)))
+        if !self.founders().is_empty() {
+            return Ok(false);
+        }
+        let package = &self.artifact.release.package;
+        let is_lower = |version: &String| Some(package.version_order()?.compare(version, package.version()?)?.is_lt());
+        Ok(tagged_versions(&self.context, &self.artifact).await?.iter().any(|version| is_lower(version) == Some(true)))
     }
 
     /// Returns the nearest previous release that the registry still serves, without searching for its commit.

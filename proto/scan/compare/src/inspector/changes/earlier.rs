@@ -11,7 +11,7 @@ use crate::error::InspectError;
 use crate::inspection::{Inspection, Published};
 use crate::inspector::module::module_contents;
 use crate::inspector::{Found, Inspector};
-use crate::registry::ListedFile;
+use crate::registry::{KnownVersions, ListedFile};
 use crate::release::release_of;
 
 /// The other releases of an inspected package.
@@ -31,7 +31,9 @@ impl<'a> OtherReleases<'a> {
         let Some(published) = &inspection.published else { return Ok(None) };
         let package = &inspection.artifact.slot.package;
         let (listed, lower_modules) = match published {
-            Published::Package(artifact) => (Some(artifact.registry.history().await.map_err(InspectError::list(package))?), Vec::new()),
+            Published::Package(artifact) => {
+                (Some(artifact.registry.history(KnownVersions::default()).await.map_err(InspectError::list(package))?), Vec::new())
+            }
             Published::Module(_, listing) => {
                 let previous = inspection.account.as_ref().and_then(|account| account.track_record.as_ref()?.since.as_deref());
                 (None, inspector.go.lower_versions(listing, previous).await.map_err(InspectError::registry(package))?)

@@ -12,11 +12,11 @@ use quorate_rules::packaging::maven::MavenPackaging;
 use quorate_rules::releases::NameAge;
 use quorate_rules::releases::{ESTABLISHED, OtherRelease, ReleaseList};
 
-use super::repository::{compare, is_prerelease};
+use super::repository::{compare, is_plain, is_prerelease};
 use super::{Facts, Listing, MavenRepository};
 use crate::git::Wanted;
 use crate::registry::PackageRegistry;
-use crate::registry::{ListError, Listed};
+use crate::registry::{KnownVersions, ListError, Listed};
 use crate::release::Release;
 use crate::source::Candidate;
 use crate::source::ResolveError;
@@ -24,7 +24,7 @@ use crate::source::ResolveError;
 /// The number of releases directly before the inspected one that `history` returns without skipping any.
 ///
 /// Further back, it returns only the 4th, 8th, 16th and so on, and the artifact's first release. It stops once it reaches a release that is
-/// a year older than the inspected one.
+/// a year older than the inspected one. The version that the project had pinned is never skipped.
 const NEAREST: usize = 3;
 /// The number of earlier releases that `history` returns if the Maven repository reports no publication times. The oldest of them
 /// determines which source repository the inspected release is expected to come from.
@@ -33,26 +33,38 @@ const UNDATED: usize = 2;
 impl PackageRegistry for MavenRepository {
     const PACKAGING: &'static dyn PackagingRules = &MavenPackaging;
     const STAMPS_VERSION: bool = false;
+    // `maven-metadata.xml` is optional.
+    const ALWAYS_LISTS_RELEASES: bool = false;
 
     fn repositories(facts: &Facts) -> &[String] {
         &facts.description.repositories
     }
 
     async fn history(&self, release: &Release<Facts>) -> Result<ReleaseList<Listed<Listing>>, ListError> {
+        self.history_with(release, KnownVersions::default()).await
+    }
+
+    async fn history_with(&self, release: &Release<Facts>, known: KnownVersions<'_>) -> Result<ReleaseList<Listed<Listing>>, ListError> {
         let (own, at) = (&release.facts.listing, release.registry.published_at);
-        let mut lower = own.repository.versions(&own.release).await?;
-        lower.retain(|version| compare(version, &own.release.version).is_lt());
+        let listed = own.repository.versions(&own.release).await?;
+        let mut lower: Vec<_> = listed.iter().chain(known.tagged).map(String::as_str).chain(known.pinned).collect();
+        lower.retain(|version| is_plain(version) && compare(version, &own.release.version).is_lt());
+        lower.sort_by(|one, other| compare(one, other));
+        lower.dedup();
         let mut others = Vec::new();
-        for (back, version) in (1_usize..).zip(lower.iter().rev()) {
-            if back > UNDATED && at.is_none() {
-                break;
-            } else if back > NEAREST && !back.is_power_of_two() && back < lower.len() {
+        let mut has_old_release = false;
+        for (back, &version) in (1_usize..).zip(lower.iter().rev()) {
+            let is_in_sample = match at {
+                None => back <= UNDATED,
+                Some(_) => !has_old_release && (back <= NEAREST || back.is_power_of_two() || back == lower.len()),
+            };
+            if !is_in_sample && Some(version) != known.pinned {
                 continue;
             }
             let listing = Listing { release: own.release.at(version), description: Arc::default(), ..own.clone() };
             let published_at = match at {
-                None => None,
-                Some(_) => match own.repository.uploaded_at(&listing.release, &own.ending).await {
+                None if listed.iter().any(|other| other == version) => None,
+                _ => match own.repository.uploaded_at(&listing.release, &own.ending).await {
                     Err(RegistryError::NotFound { .. }) => continue,
                     time => time?,
                 },
@@ -61,11 +73,15 @@ impl PackageRegistry for MavenRepository {
             file.view.published_at = published_at;
             others.insert(
                 0,
-                OtherRelease { version: version.clone(), order: Ordering::Less, is_prerelease: is_prerelease(version), published_at, file },
+                OtherRelease {
+                    version: version.to_owned(),
+                    order: Ordering::Less,
+                    is_prerelease: is_prerelease(version),
+                    published_at,
+                    file,
+                },
             );
-            if back >= NEAREST && published_at.is_some_and(|time| Some(time.plus(ESTABLISHED)) <= at) {
-                break;
-            }
+            has_old_release |= back >= NEAREST && published_at.is_some_and(|time| Some(time.plus(ESTABLISHED)) <= at);
         }
         Ok(ReleaseList { others, is_prerelease: is_prerelease(&own.release.version), has_deleted: false })
     }

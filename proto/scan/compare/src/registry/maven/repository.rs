@@ -6,6 +6,8 @@ use quorate_registries::address::below;
 use quorate_registries::cache::{Cache, Currency};
 use quorate_registries::integrity::Integrity;
 use quorate_registries::{Download, Http, RegistryError};
+use quorate_rules::contents::Field;
+use quorate_rules::packaging::maven::gradle_module;
 use quorate_rules::packaging::maven::pom::Coordinates;
 use quorate_rules::packaging::maven::pom::{POM_BYTES_MAX, Pom, filled};
 use url::Url;
@@ -29,7 +31,7 @@ pub struct Repository {
 /// The metadata from a release's POM and its parent POMs.
 #[derive(Clone, Debug, Default)]
 pub struct Description {
-    /// The release's own POM.
+    /// The release's own POM. Its fields include what the `.module` file adds for Gradle.
     pub pom: Pom,
     /// The artifact IDs of the parent POMs, starting with the direct parent.
     pub parents: Vec<String>,
@@ -58,6 +60,8 @@ impl Repository {
     /// A parent that is permanently unavailable ends the chain of parents. A temporary failure is returned as an error.
     pub async fn describe(&self, release: &Coordinates) -> Result<Description, RegistryError> {
         let mut poms = vec![self.pom(release).await?];
+        let for_gradle = self.gradle_fields(release, &poms[0]).await?;
+        poms[0].fields.extend(for_gradle);
         while let Some(parent) = poms.last().and_then(|pom| pom.parent.clone()).filter(|_| poms.len() <= PARENTS_MAX) {
             match self.pom(&parent).await {
                 Err(error) if !error.is_temporary() => break,
@@ -85,6 +89,17 @@ impl Repository {
             output_timestamp: stamp.parse().ok().or_else(|| Some(stamp.parse::<jiff::Timestamp>().ok()?.as_second())),
             pom: poms.swap_remove(0),
         })
+    }
+
+    /// Returns what the release's `.module` file makes Gradle download beyond the `pom`.
+    async fn gradle_fields(&self, release: &Coordinates, pom: &Pom) -> Result<Vec<Field>, RegistryError> {
+        if !pom.has_gradle_module() {
+            return Ok(Vec::new());
+        }
+        match self.http.lasting(&self.url(&release.path(".module"))?, POM_BYTES_MAX).await {
+            Err(RegistryError::NotFound { .. }) => Ok(Vec::new()),
+            module => Ok(gradle_module::beyond_pom(&module?, pom, &release.file(&format!(".{}", pom.extension())), &release.version)),
+        }
     }
 
     async fn pom(&self, release: &Coordinates) -> Result<Pom, RegistryError> {

@@ -56,6 +56,7 @@ pub struct Pom {
     /// The coordinates of the parent POM, if there is one.
     pub parent: Option<Coordinates>,
     packaging: String,
+    has_gradle_module: bool,
     /// The URLs in `<scm>`, followed by the project's home page.
     pub addresses: Vec<String>,
     /// The properties that the POM defines, plus `project.groupId`, `project.artifactId` and `project.version`.
@@ -94,6 +95,7 @@ impl Pom {
         let terms: Vec<_> = project.descendants().filter_map(term).collect();
         Some(Self {
             packaging: text_of(project, "packaging"),
+            has_gradle_module: text.contains("published-with-gradle-metadata"),
             addresses: scm.chain([text_of(project, "url")]).map(|text| filled(&text, &properties)).collect(),
             profiles: profiles().map(|profile| text_of(profile, "id")).collect(),
             modules: modules.map(content).collect(),
@@ -103,6 +105,11 @@ impl Pom {
             properties,
             terms,
         })
+    }
+
+    /// Returns whether a comment in the POM tells Gradle to read the release's `.module` file instead.
+    pub const fn has_gradle_module(&self) -> bool {
+        self.has_gradle_module
     }
 
     /// Returns the extension of the release's main file, such as `jar`.

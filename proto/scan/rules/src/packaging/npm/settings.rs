@@ -107,13 +107,16 @@ impl CommittedSettings {
     }
 
     /// Returns the keys that the `published` manifest adds or changes, and that are neither compared as fields nor harmless.
+    /// A removed entry point counts too, because Node.js then loads another file.
     pub(super) fn unknown(&self, published: &[u8]) -> BTreeSet<String> {
         let known = [&DEPENDENCIES[..], &ENTRY_POINTS, &HARMLESS, &["bin", "directories"]].concat();
         let is_known = |key: &str| known.contains(&key) || key.split_once('.').is_some_and(|(table, _)| DEPENDENCIES.contains(&table));
         let is_committed = |key: &String, value: &String| [&self.own, &self.replacements].iter().any(|own| own.get(key) == Some(value));
         let published = Entries::parse(published);
-        let others = published.settings().into_iter().filter(|(key, value)| !is_known(key) && !is_committed(key, value));
-        others.map(|(key, _)| key).chain(self.changed_scripts(&published)).collect()
+        let settings = published.settings();
+        let others = settings.iter().filter(|(key, value)| !is_known(key) && !is_committed(key, value)).map(|(key, _)| key);
+        let removed = self.own.keys().filter(|key| ENTRY_POINTS.contains(&key.as_str()) && !settings.contains_key(*key));
+        others.chain(removed).cloned().chain(self.changed_scripts(&published)).collect()
     }
 
     /// Returns the scripts that `published` adds or changes, if it keeps an install script of the commit, which can run any other script.

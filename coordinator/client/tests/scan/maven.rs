@@ -1,0 +1,88 @@
+//! Maven releases, whose repository need not list their versions, and which Gradle may install differently than Maven.
+
+use quorate_tests::images::zip;
+use quorate_tests::project::{INJECTED, Lock, Reply, World};
+use quorate_tests::releases::{committed, git};
+use serde_json::{Value, json};
+
+use crate::scan;
+
+const FOLDER: &str = "maven/org/example/bravo";
+const CODE: &str = "reviewed();\n";
+
+/// Tags a version of `bravo`, and publishes its POM and a jar whose one resource has `code`.
+fn release(world: &World, version: &str, code: &str) {
+    let pom = format!(
+        "<project><!-- do_not_remove: published-with-gradle-metadata --><groupId>org.example</groupId><artifactId>bravo</artifactId>\
+         <version>{version}</version><scm><url>https://github.com/example/bravo</url></scm></project>"
+    );
+    committed(&world.path("forge/bravo"), &[("pom.xml", pom.as_str()), ("src/main/resources/a.js", CODE)], 100);
+    git(&world.path("forge/bravo"), &["tag", &format!("v{version}")]);
+    let jar = zip(&[("a.js", code), ("META-INF/maven/org.example/bravo/pom.xml", &pom)]);
+    publish(world, version, ".jar", jar);
+    publish(world, version, ".pom", pom.into_bytes());
+}
+
+fn publish(world: &World, version: &str, ending: &str, bytes: Vec<u8>) {
+    world.server.set(&format!("{FOLDER}/{version}/bravo-{version}{ending}"), Reply::Bytes(bytes));
+}
+
+fn list(world: &World, versions: &[&str]) {
+    let versions = versions.join("</version><version>");
+    let metadata = format!("<metadata><versions><version>{versions}</version></versions></metadata>");
+    world.server.set(&format!("{FOLDER}/maven-metadata.xml"), Reply::Bytes(metadata.into_bytes()));
+}
+
+fn pin(world: &World, version: &str) {
+    committed(&world.path("project"), &[("gradle.lockfile", format!("org.example:bravo:{version}=runtimeClasspath\n"))], 1);
+}
+
+/// Scans the project, and returns the JSON of `bravo`.
+fn scanned(world: &World, options: &[&str]) -> Value {
+    let registry = format!("--registry=maven={}/maven/", world.server.url);
+    let (_, report, notes) = scan(world, &[&[&registry, "--format=json", "--refresh"], options].concat());
+    serde_json::from_str::<Value>(&report).unwrap_or_else(|_| panic!("{report}{notes}"))["packages"][0].take()
+}
+
+fn has_downgrade(package: &Value, kind: &str) -> bool {
+    package["signals"].as_array().into_iter().flatten().any(|signal| signal["kind"] == kind && signal["strength"] == "downgrade")
+}
+
+#[test]
+fn earlier_releases_are_found_by_their_tags_if_the_repository_lists_none() {
+    let world = World::new(Lock::Npm);
+    release(&world, "1.0", CODE);
+    release(&world, "1.1", INJECTED);
+    pin(&world, "1.1");
+    let package = scanned(&world, &[]);
+    assert!(has_downgrade(&package, "unexplained-member"), "{package}");
+}
+
+#[test]
+fn the_pinned_version_counts_however_many_uploads_follow_it() {
+    let world = World::new(Lock::Npm);
+    let versions = ["1.0", "1.1", "1.2", "1.3", "1.4"];
+    for version in versions {
+        release(&world, version, if version == "1.0" { CODE } else { INJECTED });
+    }
+    list(&world, &versions);
+    pin(&world, "1.0");
+    pin(&world, "1.4");
+    let package = scanned(&world, &["--since=HEAD~"]);
+    assert!(has_downgrade(&package, "unexplained-member"), "{package}");
+}
+
+#[test]
+fn a_jar_is_checked_unless_its_module_file_sends_gradle_to_another_one() {
+    for (jar, is_honest) in [("bravo-1.1.jar", true), ("bravo-1.1-x.jar", false)] {
+        let world = World::new(Lock::Npm);
+        release(&world, "1.0", CODE);
+        release(&world, "1.1", CODE);
+        list(&world, &["1.0", "1.1"]);
+        let module = json!({ "variants": [{ "files": [{ "name": "bravo-1.1.jar", "url": jar }] }] });
+        publish(&world, "1.1", ".module", module.to_string().into_bytes());
+        pin(&world, "1.1");
+        let package = scanned(&world, &[]);
+        assert_eq!((package["evidence"] == "checked", has_downgrade(&package, "registry-entry")), (is_honest, !is_honest), "{package}");
+    }
+}
