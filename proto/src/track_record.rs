@@ -140,7 +140,7 @@ pub enum DepartureKind {
     DependencyScript,
     /// Installers may unpack other files from the archive than the comparison has seen.
     AmbiguousArchive,
-    /// The manifest has a setting that the commit lacks, and that is not known to be harmless.
+    /// The manifest differs from the commit in a setting that is not known to be harmless.
     UnknownSetting,
     /// A file that only stated the version in earlier releases has other code.
     CodeInVersionFile,
@@ -340,7 +340,7 @@ impl DepartureKind {
             Self::ChangedInstallFile => "a file that runs at installation has changed, and no commit contains it",
             Self::DependencyScript => "it has a new dependency with an install script",
             Self::AmbiguousArchive => "installers may unpack other files from its archive than were compared",
-            Self::UnknownSetting => "its manifest has a setting that its commit lacks, and that is not known to be harmless",
+            Self::UnknownSetting => "its manifest differs from its commit in a setting that is not known to be harmless",
             Self::CodeInVersionFile => "a file that only stated the version now has other code",
             Self::LateFile => "it was uploaded later, and can replace a file of the same release that has other code",
             Self::Unknown => "it departs from earlier releases in a way that only a newer Quorate knows",

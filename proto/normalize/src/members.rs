@@ -68,7 +68,9 @@ pub fn members_with_structure(
     let each_max = too_large.map_or(held_bytes_max, |size| size.saturating_sub(1));
     let wanted: BTreeSet<_> = reading.members.iter().map(|member| member.name.to_vec()).collect();
     let again = archive::reread(bytes, reading.container, limits, Hold::Only(&wanted, each_max))?;
-    let all = again.members.into_iter().filter(|member| member.kind != Kind::Directory).map(|member| ArchiveMember {
+    // Java's tools write arbitrary modes for directories.
+    let is_directory = |kind: Kind, name: &[u8]| kind == Kind::Directory || (kind == Kind::Special && name.ends_with(b"/"));
+    let all = again.members.into_iter().filter(|member| !is_directory(member.kind, &member.name)).map(|member| ArchiveMember {
         name: names::display(&member.name),
         digest: member.link.as_deref().map_or(member.content.summary.digest, Digest::of),
         executable: executable::classify([&member]),

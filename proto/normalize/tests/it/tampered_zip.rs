@@ -213,7 +213,9 @@ fn an_anomaly_in_both_files_is_no_difference() {
 fn the_mode_that_old_maven_writes_is_harmless_only_on_a_directory() {
     for (name, is_harmless) in [("pkg/d/", true), ("pkg/d", false)] {
         let jar = with(Member::stored(name, b"").with(|member| member.external = 0o177_777 << 16));
-        let (_, structure) = quorate_normalize::members_with_structure(&jar, ZIP, &quorate_normalize::Limits::default(), 1 << 20).unwrap();
+        let (members, structure) =
+            quorate_normalize::members_with_structure(&jar, ZIP, &quorate_normalize::Limits::default(), 1 << 20).unwrap();
         assert_eq!(structure.ambiguities.is_empty(), is_harmless, "{structure:?}");
+        assert_eq!(members.all.iter().all(|member| member.name != name), is_harmless);
     }
 }
