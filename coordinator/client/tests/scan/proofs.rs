@@ -62,7 +62,7 @@ fn a_new_host_is_held_even_if_a_hash_pins_the_file() {
     let lock = std::fs::read_to_string(world.path("project/uv.lock")).unwrap();
     world.write("project/uv.lock", &lock.replace(&format!("url = \"{}", world.server.url), "url = \"https://other.example"));
     let (code, table, notes) = scan_changes(&world, &[]);
-    assert!(code == Some(3) && table.contains("now comes from other.example"), "{table}{notes}");
+    assert!(code == Some(3) && table.contains("Now comes from other.example"), "{table}{notes}");
 }
 
 #[test]
