@@ -22,7 +22,8 @@ def expected(path: Path) -> dict[str, str]:
 def main() -> int:
     reasons = expected(Path(sys.argv[1]))
     lines = sys.stdin.buffer.read().decode(errors="replace").splitlines()
-    skips = [" ".join(line.split()).removeprefix("SKIPPED").lstrip(": ") for line in lines if "SKIPPED" in line]
+    # A colour code of an earlier program can precede the word.
+    skips = [" ".join(line.partition("SKIPPED")[2].split()).lstrip(": ") for line in lines if "SKIPPED" in line]
     unlisted = sum(skip not in reasons for skip in skips)
     print(f"{len(skips)} skipped" + (f", {unlisted} of them not listed in {sys.argv[1]}" if unlisted else ""))
     for skip in skips:
