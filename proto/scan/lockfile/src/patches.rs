@@ -14,6 +14,7 @@ use quorate_proto::{Digest, PackageType};
 use serde::Deserialize;
 
 use crate::npm::split;
+use crate::npm::yarn::ranges::ignored_entries;
 use crate::project::{Item, Open, Refusal};
 use crate::syntax::{from_json, from_yaml};
 use crate::{Entry, decode};
@@ -50,7 +51,8 @@ struct PnpmSettings {
 /// Marks the packages that the manifests beside `lock_file` patch, and records the content of each package's patch files, so that
 /// [`Entry::is_covered_by`] notices when a patch changes.
 ///
-/// Returns an item for each manifest that may declare patches and cannot be read, and for each patch file that `open` refuses.
+/// Returns an item for each manifest that may declare patches and cannot be read, for each patch file that `open` refuses, and for
+/// each entry that Yarn 1 ignores.
 pub fn mark(lock_file: &Path, items: &mut [Item], open: Open<'_>) -> Vec<Item> {
     cargo::mark(lock_file, items, open);
     go::mark(lock_file, items, open);
@@ -60,7 +62,7 @@ pub fn mark(lock_file: &Path, items: &mut [Item], open: Open<'_>) -> Vec<Item> {
         return Vec::new();
     }
     let mut tables = Vec::new();
-    let mut unread = Vec::new();
+    let mut unread = ignored_entries(lock_file, open);
     for path in MANIFESTS.map(|name| lock_file.with_file_name(name)) {
         let content = read(&path, open);
         if let Some(refusal) = content.as_ref().err().and_then(Refusal::of) {

@@ -1,5 +1,7 @@
 //! `yarn.lock` of Yarn 1, and of later versions.
 
+pub(crate) mod ranges;
+
 use std::collections::{BTreeMap, HashSet};
 
 use percent_encoding::percent_decode_str;
@@ -15,86 +17,100 @@ use crate::{Digest, Entry, Source};
 /// Longest resolution, in bytes. It bounds the patches of patches.
 const RESOLUTION_BYTES_MAX: usize = 2048;
 
+/// A line at the margin, with the lines below it.
+struct Block<'t> {
+    line: usize,
+    /// The requests that the entry answers, such as `a@^1.0.0`. Empty if the line does not begin an entry.
+    requests: Vec<String>,
+    /// The lines of the members, each with its number.
+    members: Vec<(usize, &'t str)>,
+    /// The request of each dependency, with the number of its line. `None` if the line cannot be read.
+    dependencies: Vec<(usize, Option<String>)>,
+}
+
+impl Block<'_> {
+    /// Returns the members, or the number of a line that is none.
+    fn members(&self) -> Result<BTreeMap<String, String>, usize> {
+        self.members.iter().map(|(number, line)| member(line).ok_or(*number)).collect()
+    }
+}
+
 /// Reads the format of Yarn 1, which only resembles YAML: a line of requests at the margin, and members below it.
 pub(crate) fn classic(text: &str) -> Parts {
-    let met = |((number, requests), lines): (Line<'_>, Vec<Line<'_>>)| {
-        let members = lines.into_iter().map(|(number, line)| member(line).ok_or(number)).collect::<Result<_, _>>();
-        match members {
-            Ok(members) => Met::at(number, of_block(requests, &members)),
-            Err(number) => Met::not_read(number, "it is neither a member nor a list"),
-        }
+    let met = |block: Block<'_>| match block.members() {
+        Ok(members) => Met::at(block.line, of_block(&block.requests, &members)),
+        Err(number) => Met::not_read(number, "it is neither a member nor a list"),
     };
     blocks(text).map(met).chain(unlocked_dependencies(text)).collect()
 }
 
 /// Finds the dependencies that no entry answers. Yarn 1 installs their newest version, even with `--frozen-lockfile`.
 fn unlocked_dependencies(text: &str) -> impl Iterator<Item = Met> {
-    let locked: HashSet<_> = blocks(text).flat_map(|((_, head), _)| requests(head)).collect();
-    let mut is_in_dependencies = false;
-    content_lines(text).filter_map(move |(number, line)| {
-        let Some(line) = line.strip_prefix("    ") else {
-            is_in_dependencies = member(line.trim()).is_some_and(|(key, _)| key == "dependencies" || key == "optionalDependencies");
-            return None;
-        };
-        let is_locked = member(line).is_some_and(|(name, range)| is_local(&range) || locked.contains(&format!("{name}@{range}")));
-        let reason = || format!("the dependency {} has no entry, so Yarn may install any version: run `yarn install`", line.trim());
-        (is_in_dependencies && !is_locked).then(|| Met::not_read(number, &reason()))
+    let locked: HashSet<_> = blocks(text).flat_map(|block| block.requests).collect();
+    blocks(text).flat_map(|block| block.dependencies).filter_map(move |(number, request)| match request {
+        Some(request) if is_local(split(&request).1) || locked.contains(&request) => None,
+        Some(request) => {
+            let reason = format!("the dependency {request} has no entry, so Yarn may install any version: run `yarn install`");
+            Some(Met::not_read(number, &reason))
+        }
+        None => Some(Met::not_read(number, "it is not the name and the range of a dependency")),
     })
 }
 
-/// Reads the requests in the first line of an entry, such as `a@^1.0.0, "a@1 || 2":`.
-fn requests(head: &str) -> impl Iterator<Item = String> {
-    let mut rest = head.trim_end().trim_end_matches(':');
-    std::iter::from_fn(move || {
-        let request;
-        (request, rest) = word(rest.trim_start_matches([',', ' ']))?;
-        Some(request)
-    })
-}
-
-fn of_block(requests: &str, members: &BTreeMap<String, String>) -> Result<Entry, String> {
-    let requests = requests.trim_end().strip_suffix(':').filter(|line| !line.starts_with(char::is_whitespace));
-    let (request, others) = requests.and_then(word).ok_or("no package begins here")?;
+fn of_block(requests: &[String], members: &BTreeMap<String, String>) -> Result<Entry, String> {
+    let (installed, range) = split(requests.first().ok_or("no package begins here")?);
     let version = members.get("version").ok_or("the package has no version")?;
-    let (installed, range) = split(&request);
     let name = range.strip_prefix("npm:").map_or(installed, |real| split(real).0);
     // A folder has no `resolved`.
-    let are_local = others.split(',').skip(1).all(|other| is_local(split(other.trim_matches([' ', '"'])).1));
-    let place = members.get("resolved").map(String::as_str).or((is_local(range) && are_local).then_some(range));
+    let is_folder = requests.iter().all(|request| is_local(split(request).1));
+    let place = members.get("resolved").map(String::as_str).or(is_folder.then_some(range));
     Ok(entry(installed, name, version, place).with(Digest::integrity(members.get("integrity").map_or("", String::as_str))))
 }
 
 /// The pins in a lock file of any version of Yarn. Lines that cannot be read are skipped.
 pub fn pins(text: &str) -> Vec<Pin> {
-    let pin = |((_, head), lines): (Line<'_>, Vec<Line<'_>>)| {
-        let requests = head.trim_end().strip_suffix(':')?.split(", ").map(|request| split(request.trim_matches('"')));
+    let pin = |block: Block<'_>| {
+        // Later versions put all requests into one pair of quotes.
+        let requests = block.requests.iter().flat_map(|requests| requests.split(", ")).map(split);
         let requests: Vec<_> = requests.map(|(name, range)| (name.to_owned(), range.to_owned())).collect();
         let (installed, range) = requests.first()?;
         // `npm:NAME@RANGE` is an alias, and `npm:RANGE` is not.
         let real = range.strip_prefix("npm:").map(split).filter(|(_, range)| !range.is_empty());
         let name = real.map_or(installed.as_str(), |(name, _)| name).to_owned();
-        let mut members: BTreeMap<_, _> = lines.into_iter().filter_map(|(_, line)| member(line)).collect();
+        let mut members: BTreeMap<_, _> = block.members.iter().filter_map(|(_, line)| member(line)).collect();
         Some(Pin { name, version: members.remove("version"), integrity: members.remove("integrity"), installed: None, requests })
     };
     blocks(text).filter_map(pin).collect()
 }
 
-/// A line with its number.
-type Line<'t> = (usize, &'t str);
-
-fn content_lines(text: &str) -> impl Iterator<Item = Line<'_>> {
-    (1..).zip(text.lines()).filter(|(_, line)| !line.trim().is_empty() && !line.trim_start().starts_with('#'))
+fn blocks(text: &str) -> impl Iterator<Item = Block<'_>> {
+    let mut lines = (1..).zip(text.lines()).filter(|(_, line)| !line.trim().is_empty() && !line.trim_start().starts_with('#')).peekable();
+    std::iter::from_fn(move || {
+        let (line, head) = lines.next()?;
+        let mut block = Block { line, requests: requests(head), members: Vec::new(), dependencies: Vec::new() };
+        let mut is_in_dependencies = false;
+        while let Some((number, line)) = lines.next_if(|(_, line)| line.starts_with(' ')) {
+            if let Some(line) = line.strip_prefix("    ") {
+                let request = || member(line).map(|(name, range)| format!("{name}@{range}"));
+                block.dependencies.extend(is_in_dependencies.then(|| (number, request())));
+            } else {
+                is_in_dependencies = member(line.trim()).is_some_and(|(key, _)| key == "dependencies" || key == "optionalDependencies");
+                block.members.push((number, line.strip_prefix("  ").unwrap_or(line)));
+            }
+        }
+        Some(block)
+    })
 }
 
-/// Each line at the margin, with the members below it. Deeper lines list dependencies, and are left out.
-fn blocks(text: &str) -> impl Iterator<Item = (Line<'_>, Vec<Line<'_>>)> {
-    let mut lines = content_lines(text).peekable();
-    std::iter::from_fn(move || {
-        let head = lines.next()?;
-        let below = std::iter::from_fn(|| lines.next_if(|(_, line)| line.starts_with(' ')));
-        let members = below.filter(|(_, line)| !line.starts_with("    "));
-        Some((head, members.map(|(number, line)| (number, line.strip_prefix("  ").unwrap_or(line))).collect()))
-    })
+/// Reads the requests in the first line of an entry, such as `a@^1.0.0, "a@1 || 2":`.
+fn requests(head: &str) -> Vec<String> {
+    let mut rest = head.trim_end().strip_suffix(':').filter(|head| !head.starts_with(char::is_whitespace)).unwrap_or_default();
+    let next = || {
+        let request;
+        (request, rest) = word(rest.trim_start_matches([',', ' ']))?;
+        Some(request)
+    };
+    std::iter::from_fn(next).collect()
 }
 
 /// Reads `key value`, which Yarn also accepts with a colon. A list begins with `key:` alone, and has no value.

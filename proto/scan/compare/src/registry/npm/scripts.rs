@@ -2,13 +2,14 @@
 
 use std::collections::{BTreeSet, VecDeque};
 
+use nodejs_semver::Range;
 use quorate_proto::{Purl, Timestamp};
 use quorate_registries::npm::packument::{Entry, Packument, version};
 use quorate_registries::private::is_hidden_from;
 use quorate_rules::contents::Field;
 use quorate_rules::packaging::npm::{INSTALL_SCRIPTS, default_dependencies};
 use quorate_rules::releases::ONE_UPLOAD;
-use semver::{Version, VersionReq};
+use semver::Version;
 
 use super::NpmRegistry;
 use super::release::{self, Facts};
@@ -72,8 +73,10 @@ fn install_scripts(entry: &Entry) -> Vec<&'static str> {
 ///
 /// Versions from long after `at` count only if no other matches. One that adds an install script has a risk signal of its own.
 fn selected<'a>(packument: &'a Packument, range: &str, at: Option<Timestamp>) -> Vec<&'a Entry> {
-    let alternatives = requirements(range).unwrap_or_default();
-    let matches = |version: &Version| alternatives.iter().any(|requirement| requirement.matches(version));
+    let parsed = Range::parse(range).ok();
+    let matches = |version: &Version| {
+        parsed.as_ref().is_some_and(|range| nodejs_semver::Version::parse(version.to_string()).is_ok_and(|own| range.satisfies(&own)))
+    };
     let is_in_time =
         |version: &Version| packument.times.get(&version.to_string()).zip(at).is_none_or(|(own, at)| *own <= at.plus(ONE_UPLOAD));
     let mut all: Vec<_> = packument.versions.keys().filter_map(|text| version(text)).collect();
@@ -85,26 +88,6 @@ fn selected<'a>(packument: &'a Packument, range: &str, at: Option<Timestamp>) ->
         None => all.iter().take(GUESSES).chain(&tagged).collect(),
     };
     chosen.into_iter().filter_map(|version| packument.versions.get(&version.to_string())).collect()
-}
-
-/// Parses an npm range into its alternatives. Returns `None` for a tag, or for a notation that cargo's parser has no equivalent for.
-fn requirements(range: &str) -> Option<Vec<VersionReq>> {
-    let alternative = |text: &str| {
-        let mut comparators = Vec::new();
-        let mut operator = "";
-        for word in text.split_whitespace() {
-            if word.chars().all(|c| "<>=^~".contains(c)) {
-                operator = word;
-                continue;
-            }
-            // A version without an operator is exact for npm, while cargo would read it as a caret range.
-            let usual = if word.starts_with(|c: char| c.is_ascii_digit()) { "=" } else { "" };
-            comparators.push(format!("{}{word}", if operator.is_empty() { usual } else { operator }));
-            operator = "";
-        }
-        if comparators.is_empty() { Some(VersionReq::STAR) } else { VersionReq::parse(&comparators.join(", ")).ok() }
-    };
-    range.split("||").map(alternative).collect()
 }
 
 #[cfg(test)]
@@ -136,6 +119,7 @@ mod tests {
             ("1.0.0", "postinstall"),
             ("npm:@scope/demo@1.0.0", "postinstall"),
             (">= 1.0.0 <1.1.0 || ^0.9", "postinstall"),
+            ("0.9.0 - 1.0.5", "postinstall"),
             ("*", "install script"),
             ("^2.1.0", ""),
             ("^2.2.0", "preinstall"),
