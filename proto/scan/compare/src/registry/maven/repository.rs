@@ -96,10 +96,11 @@ impl Repository {
         if !pom.has_gradle_module() {
             return Ok(Vec::new());
         }
-        match self.http.lasting(&self.url(&release.path(".module"))?, POM_BYTES_MAX).await {
-            Err(RegistryError::NotFound { .. }) => Ok(Vec::new()),
-            module => Ok(gradle_module::beyond_pom(&module?, pom, &release.file(&format!(".{}", pom.extension())), &release.version)),
-        }
+        let module = match self.http.lasting(&self.url(&release.path(".module"))?, POM_BYTES_MAX).await {
+            Err(RegistryError::NotFound { .. }) => None,
+            module => Some(module?),
+        };
+        Ok(gradle_module::beyond_pom(module.as_deref(), pom, release))
     }
 
     async fn pom(&self, release: &Coordinates) -> Result<Pom, RegistryError> {

@@ -6,7 +6,7 @@ use quorate_proto::account::Effect;
 use serde::Deserialize;
 use serde_json::{Map, Value};
 
-use super::pom::Pom;
+use super::pom::{Coordinates, Pom};
 use crate::contents::Field;
 
 #[derive(Deserialize)]
@@ -47,14 +47,15 @@ struct Dependency {
 
 /// Returns what Gradle may put on the class path beyond the release's main file and the dependencies of its `pom`.
 ///
-/// `main_file` is the name of that file, and `version` is the release's version.
-pub fn beyond_pom(module: &[u8], pom: &Pom, main_file: &str, version: &str) -> Vec<Field> {
-    // Gradle's parser accepts more than JSON, so an unreadable file may name anything.
-    let Ok(Module { variants }) = serde_json::from_slice(module) else {
-        return vec![Field::new(Effect::EntryPoint, "an unreadable .module file", "")];
+/// `module` is the content of the `.module` file that the POM announces, if the repository serves it.
+pub fn beyond_pom(module: Option<&[u8]>, pom: &Pom, release: &Coordinates) -> Vec<Field> {
+    // Gradle's parser accepts more than JSON, and a missing file can appear later, so either may name anything.
+    let Some(Module { variants }) = module.and_then(|module| serde_json::from_slice(module).ok()) else {
+        return vec![Field::new(Effect::EntryPoint, "a missing or unreadable .module file", "")];
     };
+    let (main_file, version) = (release.file(&format!(".{}", pom.extension())), &release.version);
     let mut fields = BTreeSet::new();
-    for variant in variants.iter().filter(|variant| variant.may_be_on_class_path(&pom.own.artifact)) {
+    for variant in variants.iter().filter(|variant| variant.may_be_on_class_path(&release.artifact)) {
         // A name without the version lets earlier releases show that the file is usual.
         let other_files = variant.files.iter().filter(|file| file.url != main_file).map(|file| file.url.replace(version, "VERSION"));
         fields.extend(other_files.map(|url| Field::new(Effect::EntryPoint, &format!("{url} for Gradle"), "")));
@@ -87,8 +88,10 @@ mod tests {
     #[test]
     fn a_variant_may_name_only_the_main_jar_and_the_dependencies_of_the_pom() {
         let dependency = "<dependency><groupId>g</groupId><artifactId>leaf</artifactId></dependency>";
-        let pom = format!("<project><artifactId>demo</artifactId><dependencies>{dependency}</dependencies></project>");
+        let pom = format!("<project><artifactId>misleading</artifactId><dependencies>{dependency}</dependencies></project>");
         let pom = Pom::parse(pom.as_bytes()).unwrap();
+        let release = Coordinates { group: "g".to_owned(), artifact: "demo".to_owned(), version: "1.0".to_owned() };
+        assert_eq!(beyond_pom(None, &pom, &release).len(), 1);
         let other_jar = json!([{ "name": "demo-1.0.jar", "url": "demo-1.0-x.jar" }]);
         for (variant, expected) in [
             (json!({ "files": [{ "url": "demo-1.0.jar" }], "dependencies": [{ "group": "g", "module": "leaf" }] }), ""),
@@ -98,9 +101,9 @@ mod tests {
             (json!({ "files": other_jar }), "demo-VERSION-x.jar for Gradle"),
             (json!({ "dependencies": [{ "group": "g", "module": "other" }] }), "g:other"),
             (json!({ "available-at": { "group": "g", "module": "other" } }), "g:other"),
-            (json!({ "files": "demo-1.0.jar" }), "an unreadable .module file"),
+            (json!({ "files": "demo-1.0.jar" }), "a missing or unreadable .module file"),
         ] {
-            let fields = beyond_pom(json!({ "variants": [variant] }).to_string().as_bytes(), &pom, "demo-1.0.jar", "1.0");
+            let fields = beyond_pom(Some(json!({ "variants": [variant] }).to_string().as_bytes()), &pom, &release);
             assert_eq!(fields.into_iter().map(|field| field.name).collect::<String>(), expected, "{variant}");
         }
     }
