@@ -1,7 +1,7 @@
 //! Releases and changes for which one of the four proofs is missing, although every file that was compared matches the commit.
 
 use quorate_proto::Digest;
-use quorate_tests::project::{INJECTED, Lock, Pin, Reply, World};
+use quorate_tests::project::{INJECTED, Lock, Pin, Reply, World, run};
 use quorate_tests::releases::{ago, committed, git, wheel_of};
 use serde_json::{Value, json};
 
@@ -198,6 +198,56 @@ fn an_added_file_that_is_no_code_is_unchecked_if_it_can_affect_other_code() {
         let report: Value = serde_json::from_str(&report).unwrap();
         assert_eq!(report["packages"][0]["evidence"], expected, "{path}: {report}{notes}");
     }
+}
+
+#[test]
+fn a_module_of_a_wheel_does_not_make_a_shared_directory_its_own() {
+    for (module, data) in [("helper.py", "notes.txt"), ("alpha/__init__.py", "alpha/notes.txt")] {
+        let mut world = World::new(Lock::Uv);
+        let module = (module.to_owned(), if module == "helper.py" { CODE } else { "" }.to_owned());
+        if !module.1.is_empty() {
+            committed(&world.path("forge/bravo"), std::slice::from_ref(&module), 102);
+        }
+        world.tag("bravo", "1.0.0", CODE, 100);
+        let pin = world.upload_with("bravo", "1.0.0", CODE, &[module, (data.to_owned(), "text".to_owned())], 100);
+        world.pin(&[pin]);
+        let (_, report, notes) = scan(&world, &["--format=json"]);
+        assert_eq!(serde_json::from_str::<Value>(&report).unwrap()["packages"][0]["evidence"], "unchecked", "{data}: {report}{notes}");
+    }
+}
+
+#[test]
+fn a_move_away_from_the_pinned_repository_passes_only_if_that_repository_announces_it() {
+    for (readme, passes) in [("This project has moved to https://github.com/other/home.\n", true), ("A library.\n", false)] {
+        let mut world = World::new(Lock::Npm);
+        let base = world.release("bravo", "1.0.0", 700);
+        world.pin(&[base]);
+        git(&world.path("forge"), &["clone", "--quiet", "bravo", "home"]);
+        committed(&world.path("forge/bravo"), &[("README.md", readme)], 500);
+        for (version, days) in [("1.1.0", 400), ("1.2.0", 300)] {
+            let moved = manifest(version, &json!({ "repository": "https://github.com/other/home" }));
+            committed(&world.path("forge/home"), &[moved[0].clone(), ("index.js".to_owned(), CODE.to_owned())], days + 1);
+            git(&world.path("forge/home"), &["tag", &format!("v{version}")]);
+            let pin = world.upload_with("bravo", version, CODE, &moved, days);
+            if version == "1.2.0" {
+                world.pin(&[pin]);
+            }
+        }
+        let (code, package) = first_package(&world, &[]);
+        assert_eq!(code == 0, passes, "{package}");
+    }
+}
+
+#[test]
+fn cargo_settings_above_the_current_directory_apply() {
+    let mut world = World::new(Lock::Cargo);
+    let pin = world.release("bravo", "1.0.0", 300);
+    world.pin(&[pin]);
+    let lock = std::fs::read_to_string(world.path("project/Cargo.lock")).unwrap();
+    committed(&world.path("project"), &[("app/Cargo.lock", lock.as_str()), (".cargo/config.toml", "paths = ['copy']")], 1);
+    let mut command = world.command(crate::QUORATE);
+    let (_, report, notes) = run(command.current_dir(world.path("project/app")).args(["scan", "--format=json"]).args(world.locations()));
+    assert_eq!(serde_json::from_str::<Value>(&report).unwrap()["packages"][0]["evidence"], "unchecked", "{report}{notes}");
 }
 
 #[test]

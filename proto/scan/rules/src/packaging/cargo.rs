@@ -121,29 +121,31 @@ impl Declarations for Committed {
     }
 
     fn unknown_settings(&self, published: &Contents, file: &PackageFile) -> BTreeSet<String> {
-        let Some(manifest) = published_manifest(file) else { return BTreeSet::new() };
-        let own: BTreeSet<_> = fields(&manifest, &[]).into_iter().collect();
-        let removed = self.fields.difference(&own).filter(|field| !self.may_be_removed(field));
-        let mut keys: BTreeSet<_> = removed.map(|field| field.name.clone()).collect();
-        if has_build_script(published) && has_build_switched_off(&manifest) != self.settings.contains_key(NO_BUILD_SCRIPT) {
-            keys.insert("package.build".to_owned());
-        }
-        keys.extend(Uses::of(&manifest, &[]).differing(&self.uses));
-        keys.extend(OtherKeys::of(&manifest).beyond(&self.other_keys));
-        keys
+        published_manifest(file).map(|manifest| self.unknown_in(published, &manifest)).unwrap_or_default()
     }
 
-    fn differing_settings(&self, published: &Contents, manifest: &PackageFile) -> BTreeSet<String> {
-        if manifest.path != MANIFEST {
-            return BTreeSet::new();
-        }
-        let mut keys = differing_keys(&published_settings(manifest), &self.settings);
-        keys.retain(|key| has_build_script(published) || key != NO_BUILD_SCRIPT);
-        &keys | &self.unknown_settings(published, manifest)
+    fn differing_settings(&self, published: &Contents, file: &PackageFile) -> BTreeSet<String> {
+        let Some(manifest) = published_manifest(file) else { return BTreeSet::new() };
+        let mut keys = differing_keys(&settings(&manifest, &fields(&manifest, &[])), &self.settings);
+        keys.remove(NO_BUILD_SCRIPT);
+        &keys | &self.unknown_in(published, &manifest)
     }
 }
 
 impl Committed {
+    /// Returns the keys in which the published `manifest` removes or changes a committed setting, or adds one that is not known.
+    fn unknown_in(&self, published: &Contents, manifest: &Table) -> BTreeSet<String> {
+        let own: BTreeSet<_> = fields(manifest, &[]).into_iter().collect();
+        let removed = self.fields.difference(&own).filter(|field| !self.may_be_removed(field));
+        let mut keys: BTreeSet<_> = removed.map(|field| field.name.clone()).collect();
+        if has_build_script(published) && has_build_switched_off(manifest) != self.settings.contains_key(NO_BUILD_SCRIPT) {
+            keys.insert("package.build".to_owned());
+        }
+        keys.extend(Uses::of(manifest, &[]).differing(&self.uses));
+        keys.extend(OtherKeys::of(manifest).beyond(&self.other_keys));
+        keys
+    }
+
     /// Returns whether cargo may leave a field out when it packs: a program whose file is excluded, or a feature of a test dependency.
     fn may_be_removed(&self, field: &Field) -> bool {
         let dependency = field.value.split_once('/').map(|(key, _)| key.trim_end_matches('?'));

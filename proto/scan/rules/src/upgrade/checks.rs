@@ -62,7 +62,7 @@ struct Checker<'a> {
     origins: &'a FileOrigins,
     commit: Option<&'a str>,
     inert: BTreeSet<usize>,
-    /// The top-level directories that have code.
+    /// The top-level directories that have committed code.
     module_folders: BTreeSet<&'a str>,
 }
 
@@ -71,7 +71,8 @@ impl FileChecks {
     pub fn of(evidence: &Evidence<'_>, origins: &FileOrigins, commit: Option<&str>) -> Self {
         let inert = evidence.inert_files();
         let code = evidence.published.members.iter().enumerate().filter(|(place, file)| file.is_code() && !inert.contains(place));
-        let module_folders = code.map(|(_, file)| file.top()).collect();
+        let committed = code.filter(|(_, file)| evidence.tree.has_in_place(file));
+        let module_folders = committed.map(|(_, file)| file.top()).filter(|top| !top.is_empty()).collect();
         let checker = Checker { evidence, origins, commit, inert, module_folders };
         let mut listed = BTreeMap::new();
         let mut committed_paths = BTreeMap::new();
