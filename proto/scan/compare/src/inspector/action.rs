@@ -3,11 +3,13 @@
 //! - [`repository`] lists the branches and tags, and compares the tags with those that this machine remembers.
 //! - [`resolve`] finds the commit and the version that a reference means.
 //! - [`comparison`] finds the files that run and the previous release, and asks the judge.
+//! - [`history`] compares the release with the previous one, for the risk signals.
 //! - [`moved`] reports the moves of tags that a comparison would miss.
 //! - [`changes`] compares two commits for a reviewer.
 
 mod changes;
 mod comparison;
+mod history;
 mod moved;
 mod repository;
 mod resolve;

@@ -25,6 +25,9 @@ pub struct KnownTags(BTreeMap<String, CommitId>);
 #[derive(Serialize, Deserialize)]
 struct Stored {
     tags: BTreeMap<String, String>,
+    /// The tags with a prefix. They are kept apart, because earlier programs refuse them among the others.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    prefixed: BTreeMap<String, String>,
 }
 
 /// The error for a repository with more than [`TAGS_MAX`] version tags.
@@ -92,9 +95,25 @@ impl KnownTags {
         self.0.iter().filter_map(|(name, commit)| Some((VersionTag::of(name)?, commit)))
     }
 
+    /// Lists the full tags with this prefix, each with its name and its commit.
+    fn releases<'a>(&'a self, prefix: &'a str) -> impl Iterator<Item = (VersionTag<'a>, &'a str, &'a CommitId)> {
+        self.0.iter().filter_map(move |(name, commit)| {
+            let (_, tag) = split_prefix(name).filter(|(own, tag)| *own == prefix && tag.is_full())?;
+            Some((tag, name.as_str(), commit))
+        })
+    }
+
     /// Lists the full tags of the line that the moving tag `line` follows.
-    fn in_line<'a>(&'a self, line: VersionTag<'a>) -> impl Iterator<Item = (VersionTag<'a>, &'a CommitId)> {
-        self.iter().filter(move |(tag, _)| tag.is_full() && line.covers(*tag))
+    fn in_line<'a>(&'a self, prefix: &'a str, line: VersionTag<'a>) -> impl Iterator<Item = (VersionTag<'a>, &'a str, &'a CommitId)> {
+        self.releases(prefix).filter(move |(tag, ..)| line.covers(*tag))
+    }
+
+    /// Lists the full tags of `commit` that have a prefix.
+    fn prefixed_tags_of<'a>(&'a self, commit: &CommitId) -> impl Iterator<Item = (&'a str, &'a str, VersionTag<'a>)> {
+        self.0.iter().filter(move |(_, at)| *at == commit).filter_map(|(name, _)| {
+            let (prefix, tag) = split_prefix(name).filter(|(prefix, tag)| !prefix.is_empty() && tag.is_full())?;
+            Some((name.as_str(), prefix, tag))
+        })
     }
 }
 
@@ -102,20 +121,22 @@ impl TryFrom<Stored> for KnownTags {
     type Error = String;
 
     fn try_from(stored: Stored) -> Result<Self, String> {
-        if stored.tags.len() > TAGS_MAX {
+        if stored.tags.len() + stored.prefixed.len() > TAGS_MAX {
             return Err(TooManyTags.to_string());
         }
         let read = |(name, commit): (String, String)| match commit.parse() {
             Ok(commit) if is_version(&name) => Ok((name, commit)),
             _ => Err("an entry is not a version tag with a commit ID".to_owned()),
         };
-        stored.tags.into_iter().map(read).collect::<Result<_, _>>().map(Self)
+        stored.tags.into_iter().chain(stored.prefixed).map(read).collect::<Result<_, _>>().map(Self)
     }
 }
 
 impl From<KnownTags> for Stored {
     fn from(known: KnownTags) -> Self {
-        Self { tags: known.0.into_iter().map(|(name, commit)| (name, commit.to_string())).collect() }
+        let all = known.0.into_iter().map(|(name, commit)| (name, commit.to_string()));
+        let (tags, prefixed) = all.partition(|(name, _)| VersionTag::of(name).is_some());
+        Self { tags, prefixed }
     }
 }
 
@@ -144,8 +165,9 @@ impl Tags {
     /// Lists the moves of moving tags whose line has never had a full tag. Such a move is permitted if it leads to a descendant that is
     /// on a branch, which only the history can show.
     pub fn moves_without_releases(&self) -> Vec<TagMove> {
-        let has_no_release = |line: VersionTag<'_>| !line.is_full() && self.remembered.in_line(line).next().is_none();
-        self.moves().filter(|moved| VersionTag::of(&moved.tag).is_some_and(has_no_release)).collect()
+        let has_no_release =
+            |(prefix, line): (&str, VersionTag<'_>)| !line.is_full() && self.remembered.in_line(prefix, line).next().is_none();
+        self.moves().filter(|moved| split_prefix(&moved.tag).is_some_and(has_no_release)).collect()
     }
 
     /// Remembers the new commit of a moving tag.
@@ -160,6 +182,11 @@ impl Tags {
         let from = self.remembered.get(tag).filter(|from| *from != commit)?;
         let moved = TagMove { tag: tag.to_owned(), from: Some(from.clone()), to: commit.clone() };
         (!self.is_to_newer_release(&moved)).then_some(moved)
+    }
+
+    /// Returns the move that has led a full tag with a prefix to `commit`.
+    pub fn move_of_prefixed_tag(&self, commit: &CommitId) -> Option<TagMove> {
+        self.current.prefixed_tags_of(commit).find_map(|(name, ..)| self.move_to(name, commit))
     }
 
     /// Like [`Self::move_to`], but also recognizes a move that happened before the tags were first seen.
@@ -190,15 +217,18 @@ impl Tags {
         releases.find(|(release, _)| line.covers(*release)).is_some_and(|(_, commit)| self.current.get(tag) != Some(commit))
     }
 
-    /// Lists the releases before `version`, the nearest first. Without a version, all releases are earlier ones.
+    /// Lists the releases before `version`, the nearest first.
     ///
-    /// A tag is skipped if it has moved or points to `commit`. Pre-releases come last, unless `version` is one.
-    pub fn earlier(&self, version: Option<VersionTag<'_>>, commit: &CommitId) -> Vec<(&str, &CommitId)> {
-        let mut earlier = self.current.highest_first();
-        earlier.retain(|(tag, at)| tag.is_full() && *at != commit && self.is_unmoved(tag.name()));
-        earlier.retain(|(tag, _)| version.is_none_or(|own| tag.compare(own).is_lt()));
-        earlier.sort_by_key(|(tag, _)| tag.is_prerelease() && !version.is_some_and(VersionTag::is_prerelease));
-        earlier.into_iter().map(|(tag, at)| (tag.name(), at)).collect()
+    /// Without a version, a tag of `commit` with a prefix stands in for it, and only tags with that prefix count. If there is none, all
+    /// releases are earlier ones. A tag is skipped if it has moved or points to `commit`. Pre-releases come last, unless `version` is one.
+    pub fn earlier<'a>(&'a self, version: Option<VersionTag<'a>>, commit: &CommitId) -> Vec<(&'a str, &'a CommitId)> {
+        let prefixed = self.current.prefixed_tags_of(commit).next().filter(|_| version.is_none());
+        let (prefix, version) = prefixed.map_or(("", version), |(_, prefix, own)| (prefix, Some(own)));
+        let mut earlier: Vec<_> = self.current.releases(prefix).filter(|(_, name, at)| *at != commit && self.is_unmoved(name)).collect();
+        earlier.retain(|(tag, ..)| version.is_none_or(|own| tag.compare(own).is_lt()));
+        earlier.sort_by_cached_key(|(tag, ..)| std::cmp::Reverse(sort_key(*tag)));
+        earlier.sort_by_key(|(tag, ..)| tag.is_prerelease() && !version.is_some_and(VersionTag::is_prerelease));
+        earlier.into_iter().map(|(_, name, at)| (name, at)).collect()
     }
 
     fn is_unmoved(&self, tag: &str) -> bool {
@@ -213,13 +243,13 @@ impl Tags {
 
     /// Returns whether a moving tag has moved to a newer release of its line.
     fn is_to_newer_release(&self, moved: &TagMove) -> bool {
-        let Some(line) = VersionTag::of(&moved.tag).filter(|tag| !tag.is_full()) else { return false };
-        let left: Vec<_> = self.remembered.in_line(line).filter(|(_, at)| Some(*at) == moved.from.as_ref()).collect();
+        let Some((prefix, line)) = split_prefix(&moved.tag).filter(|(_, tag)| !tag.is_full()) else { return false };
+        let left: Vec<_> = self.remembered.in_line(prefix, line).filter(|(.., at)| Some(*at) == moved.from.as_ref()).collect();
         // If the tag was not at a release, only the newest release is known to be newer.
-        let releases = || self.remembered.in_line(line).filter(|(tag, at)| !tag.is_prerelease() && **at != moved.to).collect();
+        let releases = || self.remembered.in_line(prefix, line).filter(|(tag, _, at)| !tag.is_prerelease() && **at != moved.to).collect();
         let passed = if left.is_empty() { releases() } else { left };
-        let mut reached = self.current.in_line(line).filter(|(tag, at)| **at == moved.to && self.is_unmoved(tag.name()));
-        reached.any(|(tag, _)| passed.iter().all(|(older, _)| older.compare(tag).is_lt()))
+        let mut reached = self.current.in_line(prefix, line).filter(|(_, name, at)| **at == moved.to && self.is_unmoved(name));
+        reached.any(|(tag, ..)| passed.iter().all(|(older, ..)| older.compare(tag).is_lt()))
     }
 }
 
@@ -242,7 +272,13 @@ impl fmt::Display for TooManyTags {
 impl std::error::Error for TooManyTags {}
 
 fn is_version(name: &str) -> bool {
-    name.len() <= NAME_BYTES_MAX && VersionTag::of(name).is_some()
+    name.len() <= NAME_BYTES_MAX && split_prefix(name).is_some()
+}
+
+/// Splits a tag such as `save/v1.1.0` into its prefix and its version. A repository with several actions tags each of them in this way.
+fn split_prefix(name: &str) -> Option<(&str, VersionTag<'_>)> {
+    let mut starts = [0].into_iter().chain(name.match_indices(['/', '-', '_', '@']).map(|(at, _)| at + 1));
+    starts.find_map(|start| Some((&name[..start], VersionTag::of(&name[start..])?)))
 }
 
 /// Returns the numbers of a version, which its pre-releases share.

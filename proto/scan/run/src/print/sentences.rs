@@ -93,7 +93,7 @@ fn of_kind(signals: &[&Departure], is_action: bool) -> Prose {
     if is_action && first.kind == DepartureKind::MovedTag {
         return Prose::new("The tag ").listing(&subjects).then(".");
     }
-    if is_action && first.kind == DepartureKind::OffBranch {
+    if is_action && first.kind == DepartureKind::OffBranch && first.weight == Weight::Downgraded {
         return Prose::new("Its commit is on no branch, and changes more than build output. It may come from a fork or a moved tag.");
     }
     let mut text = Prose::new(capitalised(first.kind.description()));

@@ -98,6 +98,13 @@ impl Revisions {
         self.exact_commit(id).await
     }
 
+    /// Returns the commit that the annotated tag with this ID points to, even if no ref names that tag any longer.
+    pub(crate) async fn commit_of_tag_object(&self, id: &str) -> Result<Option<String>, GitError> {
+        self.target.fetch_commit(id).await?;
+        // A ref can have a name that looks like an ID, but git prefers the object.
+        Ok(self.repository().find_commit(id).await?.map(|commit| commit.id).filter(|commit| commit != id))
+    }
+
     /// Reads blobs, and fetches the missing ones in one request. An element is `None` if the blob is missing or larger than `limit` bytes.
     pub(crate) async fn contents(&self, ids: &[&str], limit: u64) -> Result<Vec<Option<Vec<u8>>>, GitError> {
         self.target.blobs.fetch(ids).await?;

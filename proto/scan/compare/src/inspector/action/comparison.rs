@@ -7,12 +7,10 @@ use quorate_proto::account::{Predecessor, Report};
 use quorate_proto::action::{ActionRef, CommitId, VersionTag};
 use quorate_proto::result::{FoundBy, NotAttemptedReason, Outcome, RebuiltFile, RegistryView};
 use quorate_proto::{ArtifactId, FileName, Purl};
-use quorate_rules::actions::code::{BranchChanges, CONTENT_BYTES_MAX};
 use quorate_rules::judge::case::{Case, Code, FileForm, RebuildFacts, Signals, Unexplained};
 use quorate_rules::judge::source_status::{CommitMatch, CommitPresence, SourceStatus};
 use quorate_rules::judge::{Judgement, judge};
 use quorate_rules::report::draft::AccountDraft;
-use quorate_rules::signals::action::ActionHistory;
 use quorate_rules::signals::{Observations, detect};
 use quorate_rules::upgrade::checks::FileChecks;
 
@@ -88,10 +86,7 @@ impl ActionRepository<'_> {
             release => release?,
         };
 
-        let mut history = ActionHistory::default();
-        history.moved.clone_from(&located.moved);
-        history.previous_version = previous.as_ref().map(|previous| previous.version.clone());
-        history.has_left_branches = located.reach != Reach::Branch && !Box::pin(self.only_adds_output(&release)).await?;
+        let history = Box::pin(self.history(&located, &release, previous.as_ref())).await?;
         let record = detect(Observations::Action(&history));
 
         let status = SourceStatus {
@@ -113,17 +108,6 @@ impl ActionRepository<'_> {
         };
         let registry = self.registry_view(&located);
         Ok(ActionComparison { artifact: located.artifact, registry, case, draft, release: Some(release), previous, reason: String::new() })
-    }
-
-    /// Returns whether a release that is on no branch only adds build output to a commit that is on one.
-    async fn only_adds_output(&self, release: &ActionRelease) -> Result<bool, InspectError> {
-        let repository = self.revisions.repository();
-        let Some(base) = repository.branch_point(release.commit.as_str()).await? else { return Ok(false) };
-        let base = repository.entries(&base).await?;
-        let changes = BranchChanges::of(&release.code, &release.entries, &base);
-        let ids = changes.wanted();
-        let contents = self.revisions.contents(&ids, CONTENT_BYTES_MAX).await?;
-        Ok(changes.is_only_output(&ids.into_iter().map(str::to_owned).zip(contents).collect()))
     }
 
     /// Describes a pinned commit that no branch or tag has. Its files are not fetched, because anybody can have made it.

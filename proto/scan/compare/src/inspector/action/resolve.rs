@@ -93,9 +93,11 @@ impl ActionRepository<'_> {
         let (file, definition) = action.map(|action| (action.file.path, action.definition)).unwrap_or_default();
         let is_tagged = self.revisions.tags.iter().any(|tag| tag.commit == commit.as_str());
         let is_on_default_branch = reach == Reach::Branch && (is_tagged || self.revisions.is_on_default_branch(commit.as_str()).await?);
+        let of_prefixed_tag =
+            self.tags.move_of_prefixed_tag(&commit).filter(|_| kind == ReferenceKind::Commit && version == commit.as_str());
         Ok(Resolution {
             full_tags: self.tags.current().full_tags_of(&commit).into_iter().map(|tag| tag.name().to_owned()).collect(),
-            moved: self.tags.move_to(named, &commit).filter(|_| leads_here).or(moved),
+            moved: self.tags.move_to(named, &commit).filter(|_| leads_here).or(moved).or(of_prefixed_tag),
             lagging_tag: (kind != ReferenceKind::Commit && self.tags.is_behind_its_line(named)).then(|| named.to_owned()),
             had_memory: self.had_memory,
             is_reachable: reach != Reach::Nothing,
@@ -115,8 +117,16 @@ impl ActionRepository<'_> {
 
     /// Finds the commit and the canonical version. `commented` is the tag that the comment beside a pin names.
     pub(super) async fn locate(&self, reference: &ActionRef, commented: Option<&str>) -> Result<Located, InspectError> {
-        let (commit, kind) = self.target_of(reference.reference()).ok_or_else(|| self.unknown(reference))?;
-        let reach = self.reach(&commit).await?;
+        let (mut commit, kind) = self.target_of(reference.reference()).ok_or_else(|| self.unknown(reference))?;
+        let mut reach = self.reach(&commit).await?;
+        // A pin may be the ID of an annotated tag that has been replaced since. GitHub still runs the commit of that tag.
+        if reach == Reach::Nothing
+            && kind == ReferenceKind::Commit
+            && let Some(tagged) = self.revisions.commit_of_tag_object(commit.as_str()).await?.and_then(|id| id.parse().ok())
+        {
+            commit = tagged;
+            reach = self.reach(&commit).await?;
+        }
         if reach == Reach::Nothing && kind != ReferenceKind::Commit {
             return Err(problem(reference, "the tag does not point to a commit, or has just been changed"));
         }

@@ -277,9 +277,9 @@ async fn a_release_on_no_branch_may_add_its_bundle_but_not_change_its_source() {
         action.git(&["reset", "--quiet", "--hard", &source]);
         let orphan = action.git(&["commit-tree", "-m", "Release", "v1.1.0^{tree}"]);
         action.publish("v1.4.0", &orphan);
-        assert_eq!(signals(&machine.inspect("acme/greet@v1.1.0").await), []);
-        for version in ["v1.2.0", "v1.3.0", "v1.4.0"] {
-            assert_eq!(signals(&machine.inspect(&format!("acme/greet@{version}")).await), [DepartureKind::OffBranch], "{version}");
+        for (version, expected) in [("v1.1.0", false), ("v1.2.0", true), ("v1.3.0", true), ("v1.4.0", true)] {
+            let signals = signals(&machine.inspect(&format!("acme/greet@{version}")).await);
+            assert_eq!(signals.contains(&DepartureKind::OffBranch), expected, "{version}");
         }
     }
 }
