@@ -10,7 +10,7 @@
     (?xi)(^|/)(
       Cargo\.lock|uv\.lock|poetry\.lock|pdm\.lock|Pipfile\.lock|pylock.*\.toml|[^/]*\.py\.lock|
       requirements.*\.txt|[^/]*(requirements|constraints)[^/]*\.(txt|lock)|
-      package-lock\.json|npm-shrinkwrap\.json|yarn\.lock|pnpm-lock\.yaml|bun\.lock|go\.mod|go\.sum|go\.work|go\.work\.sum|
+      package-lock\.json|npm-shrinkwrap\.json|yarn\.lock|pnpm-lock(\.[^/]+)?\.yaml|bun\.lock|go\.mod|go\.sum|go\.work|go\.work\.sum|
       [^/]*\.lockfile|verification-metadata\.xml|s?bom\.json|bom\.xml|[^/]*\.(cdx\.json|cdx\.xml|spdx\.json|spdx)|
       [^/]*\.(patch|diff)
     )$

@@ -16,7 +16,7 @@ use crate::output::format::Format;
 use crate::output::view::json_answer;
 
 const EXAMPLES: &str = "\
-The settings are stored in quorate.toml, in the current directory.
+The settings are stored in the project's quorate.toml.
 
 Examples:
   quorate trust https://acme.example/quorate/ --key ed25519:... --name acme

@@ -1,7 +1,9 @@
 //! `quorate scan` on workflows: the replays of known attacks on GitHub Actions, and what honest projects see.
 
+mod locked;
 mod nested;
 mod reports;
+mod signals;
 
 use quorate_tests::actions::ActionRepository;
 use quorate_tests::project::{Said, run};

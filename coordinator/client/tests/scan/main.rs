@@ -15,6 +15,7 @@ mod maven;
 mod origins;
 mod private;
 mod private_scopes;
+mod project_files;
 mod proofs;
 mod reviews;
 mod settled;

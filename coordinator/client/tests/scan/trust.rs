@@ -390,7 +390,7 @@ fn a_secret_key_is_not_repeated_and_unused_settings_are_named() {
         std::fs::rename(project.world.path(&format!("project/{name}")), project.world.path(&format!("project/inner/{name}"))).unwrap();
     }
     let (_, _, notes) = scan(&project.world, &["inner"]);
-    assert!(notes.contains("quorate.toml` are not used"), "{notes}");
+    assert!(notes.contains("quorate.toml` do not apply"), "{notes}");
 }
 
 #[test]

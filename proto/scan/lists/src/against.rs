@@ -80,7 +80,8 @@ impl AuditOptions {
         let list = List::read(&self.against, None)?;
         let index = ListIndex::of(&list);
         let (files, findings, comparison) = if self.since.is_some() {
-            let Selection { items, notes: more, comparison } = self.read(Installed { managers: installed.managers, items: Vec::new() })?;
+            let Selection { items, notes: more, comparison, .. } =
+                self.read(Installed { managers: installed.managers, items: Vec::new() })?;
             notes.extend(more);
             let files: HashSet<_> = items.iter().map(|item| &item.file).collect();
             (files.len(), index.check_changes(&items, &comparison), comparison)

@@ -7,6 +7,7 @@ use anyhow::Context as _;
 use quorate_lockfile::Target;
 use quorate_lockfile::project::Item;
 use quorate_lockfile::target::{Machine, Platform, Wish};
+use quorate_projects::Exclusion;
 use quorate_report::text::Paint;
 use quorate_report::{Baseline, Format, Report, Row};
 use quorate_tally::passage::Tolerance;
@@ -61,6 +62,9 @@ pub struct AuditOptions {
     /// Also write a report, such as `junit=audit.xml`. Can be repeated
     #[arg(long, value_name = "FORMAT=FILE", value_parser = report)]
     pub report: Vec<(Format, PathBuf)>,
+    /// The paths that the project's settings exclude.
+    #[arg(skip)]
+    pub exclusion: Exclusion,
 }
 
 impl AuditOptions {

@@ -29,13 +29,16 @@ pub struct Selection {
     pub notes: Vec<String>,
     /// The effect of `--since`.
     pub comparison: Comparison,
+    /// The actions that `--since` has left out, although their tag or branch may have moved.
+    pub unpinned_actions: Vec<Item>,
 }
 
-/// The effect of `--since`. Without that option, its methods add nothing.
+/// The effect of `--since`, and of the paths that the project's settings exclude. Without them, its methods add nothing.
 #[derive(Debug, Default)]
 pub struct Comparison {
     since: Option<Since>,
     earlier: EarlierVersions,
+    excluded_files: usize,
 }
 
 impl Comparison {
@@ -46,6 +49,7 @@ impl Comparison {
 
     /// Adds the revision to a report, with the number of packages that were left out.
     pub fn mark(&self, report: Report) -> Report {
+        let report = report.excluding(self.excluded_files);
         match &self.since {
             Some(since) => report.since(since.clone()),
             None => report,
@@ -74,8 +78,14 @@ impl AuditOptions {
 
     /// The files that the arguments name, and those of their folders. If package managers are asked, there is no default folder.
     pub fn dependency_files(&self, managers: usize) -> anyhow::Result<Vec<File>> {
-        let is_wanted = !self.files.is_empty() || managers == 0;
-        if is_wanted { self.search().find().map_err(|error| self.with_hint(error.into())) } else { Ok(Vec::new()) }
+        self.files_and_excluded(managers).map(|(files, _)| files)
+    }
+
+    fn files_and_excluded(&self, managers: usize) -> anyhow::Result<(Vec<File>, usize)> {
+        if self.files.is_empty() && managers > 0 {
+            return Ok((Vec::new(), 0));
+        }
+        self.search().find_and_count_excluded().map_err(|error| self.with_hint(error.into()))
     }
 
     /// Adds to the error of a search that `--actions` is missing, if the project has workflows and no other dependency file.
@@ -89,20 +99,20 @@ impl AuditOptions {
     }
 
     pub(crate) fn search(&self) -> Search<'_> {
-        Search::new(&self.files, &self.exclude).with_actions(self.actions)
+        Search::new(&self.files, &self.exclude).with_actions(self.actions).without(&self.exclusion)
     }
 
     fn all(&self, installed: Installed) -> anyhow::Result<Selection> {
-        let files = self.dependency_files(installed.managers)?;
+        let (files, excluded_files) = self.files_and_excluded(installed.managers)?;
         let found = files.iter().map(File::items).collect::<Result<Vec<_>, _>>()?;
         let Project { items, notes } = installed.items.into_iter().chain(found.into_iter().flatten()).collect();
         // A workflow need not use any action.
-        anyhow::ensure!(!items.is_empty() || files.iter().any(File::has_actions), "no file names a package");
-        Ok(Selection { items, notes, comparison: Comparison::default() })
+        anyhow::ensure!(!items.is_empty() || excluded_files > 0 || files.iter().any(File::has_actions), "no file names a package");
+        Ok(Selection { items, notes, comparison: Comparison { excluded_files, ..Comparison::default() }, unpinned_actions: Vec::new() })
     }
 
     fn changed(&self, revision: &str) -> anyhow::Result<Selection> {
-        let Changes { project: Project { items, mut notes }, left_out, unread, earlier, .. } =
+        let Changes { project: Project { items, mut notes }, left_out, unread, earlier, excluded, unpinned_actions, .. } =
             self.search().changes(revision).map_err(|error| self.with_hint(error.into()))?;
         if !unread.is_empty() {
             let shown: Vec<_> = unread.iter().take(FILES_SHOWN_MAX).map(String::as_str).collect();
@@ -114,6 +124,6 @@ impl AuditOptions {
             ));
         }
         let since = Some(Since { revision: revision.to_owned(), left_out });
-        Ok(Selection { items, notes, comparison: Comparison { since, earlier } })
+        Ok(Selection { items, notes, comparison: Comparison { since, earlier, excluded_files: excluded }, unpinned_actions })
     }
 }

@@ -4,6 +4,7 @@
 
 mod comment;
 mod entry;
+mod lock;
 mod reader;
 #[cfg(test)]
 mod tests;
@@ -16,6 +17,7 @@ use quorate_proto::action::ActionRef;
 use crate::Fault;
 pub use comment::version_in_comment;
 pub use entry::{ActionUse, entries};
+pub use lock::{LOCK_PATH, LockedActions};
 use reader::Reader;
 use yaml::Document;
 

@@ -4,9 +4,9 @@
 
 use std::collections::BTreeSet;
 
-use crate::Entry;
 use crate::actions::ActionUse;
 use crate::installation::{Condition, Dependants, Installation, Machines};
+use crate::{Entry, Source};
 
 /// Dependencies that are followed in one search.
 const STEPS_MAX: usize = 10_000;
@@ -28,13 +28,37 @@ impl Entry {
         if self.gomod_only {
             return self.installation.fingerprints.is_subset(&earlier.installation.fingerprints);
         }
-        self.has_origin_of(earlier) && self.has_no_wider_use_than(earlier)
+        self.has_origin_of(earlier) && self.has_no_wider_use_than(earlier) && !self.adds_command_to(earlier)
+    }
+
+    /// Whether this entry gives the same release a command that `earlier` did not. A new command can replace another package's.
+    pub fn adds_command_to(&self, earlier: &Self) -> bool {
+        let commands = self.installation.commands.as_ref().zip(earlier.installation.commands.as_ref());
+        self.purl == earlier.purl && self.source != Some(Source::Path) && commands.is_some_and(|(own, earlier)| !own.is_subset(earlier))
+    }
+
+    /// The keys of the entry that are neither read nor known to be harmless.
+    pub fn unknown_keys(&self) -> impl Iterator<Item = &str> {
+        // Packages from other places are held for a review anyway, and a directory is the project's own.
+        let is_of_registry = matches!(self.source, Some(Source::Registry | Source::OtherRegistry));
+        self.installation.unknown_keys.iter().filter(move |_| is_of_registry).map(String::as_str)
+    }
+
+    /// Lets a reviewer accept something that was not read, for as long as its file has this digest.
+    pub const fn make_reviewable(&mut self, digest: Option<quorate_proto::Digest>) {
+        self.installation.reviewable = digest;
+    }
+
+    /// The digest that an acceptance of something that was not read must name.
+    pub const fn reviewable_digest(&self) -> Option<quorate_proto::Digest> {
+        self.installation.reviewable
     }
 
     fn has_origin_of(&self, earlier: &Self) -> bool {
         // Every field is named, so that a new one needs a decision here. `hosts` follows from the fingerprints of the whole file.
         // So does `private_sources`, apart from the project's configuration, which need not be committed.
-        // The contents of `patch_files` are among the fingerprints. The digests cover the packages of `bundled_names`.
+        // The contents of `patch_files` are among the fingerprints. So are `unknown_keys` and `registry_name`.
+        // The digests cover the packages of `bundled_names`.
         let Self {
             digests,
             other_digests,
@@ -66,6 +90,10 @@ impl Entry {
                     privacy: _,
                     patch_files: _,
                     bundled_names: _,
+                    unknown_keys: _,
+                    commands: _,
+                    registry_name: _,
+                    reviewable: _,
                 },
             purl: _,
             name: _,

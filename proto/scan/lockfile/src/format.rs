@@ -108,6 +108,8 @@ struct Marks<'t> {
     lockfile_version: Option<IgnoredAny>,
     #[serde(rename = "_meta")]
     meta: Option<IgnoredAny>,
+    #[serde(rename = "__metadata")]
+    yarn_metadata: Option<IgnoredAny>,
     bom_format: Option<IgnoredAny>,
     spdx_version: Option<IgnoredAny>,
     #[serde(rename = "@graph")]
@@ -130,11 +132,15 @@ fn json(file_name: &str, text: &str) -> Format {
     if let named @ (Format::NpmLock | Format::BunLock | Format::PipfileLock) = by_name(file_name) {
         return named;
     }
+    if file_name == "yarn.lock" {
+        return Format::YarnBerry;
+    }
     if text.trim_start().starts_with('[') {
         return Format::PipList;
     }
     match serde_json::from_str(unwrapped(text)) {
         Ok(Marks { lockfile_version: Some(_), .. }) => Format::NpmLock,
+        Ok(Marks { yarn_metadata: Some(_), .. }) => Format::YarnBerry,
         Ok(Marks { meta: Some(_), .. }) => Format::PipfileLock,
         Ok(Marks { bom_format: Some(_), .. }) => Format::CycloneDxJson,
         Ok(Marks { spdx_version: Some(_), .. }) => Format::SpdxJson,
@@ -196,13 +202,13 @@ fn by_name(file_name: &str) -> Format {
         "pipfile.lock" => Format::PipfileLock,
         "package-lock.json" | "npm-shrinkwrap.json" => Format::NpmLock,
         "yarn.lock" => Format::YarnClassic,
-        "pnpm-lock.yaml" => Format::PnpmLock,
         "bun.lock" => Format::BunLock,
         "go.mod" => Format::GoMod,
         "go.work" => Format::GoWork,
         "go.sum" | "go.work.sum" => Format::GoSum,
         "status" => Format::DpkgStatus,
         "verification-metadata.xml" => Format::GradleVerification,
+        name if name.starts_with("pnpm-lock.") => Format::PnpmLock,
         name if name.starts_with("pylock.") => Format::Pylock,
         name if name.ends_with(".py.lock") => Format::UvLock,
         name if name.ends_with(".lockfile") => Format::GradleLock,

@@ -35,6 +35,14 @@ pub struct Installation {
     pub(crate) patch_files: BTreeSet<String>,
     /// The names of the packages within its archive, if the lock file has no entries for them.
     pub(crate) bundled_names: BTreeSet<String>,
+    /// The keys of its entry that are neither read nor known to be harmless. Their values are among the fingerprints.
+    pub(crate) unknown_keys: BTreeSet<String>,
+    /// The commands that the lock file gives the package, each with its file. `None` if the format states none.
+    pub(crate) commands: Option<BTreeSet<String>>,
+    /// The name of the registry in pnpm's settings that the package comes from.
+    pub(crate) registry_name: Option<String>,
+    /// For something that was not read: the digest of its file, if a reviewer may accept it.
+    pub(crate) reviewable: Option<Digest>,
     /// The URLs or hosts that the package comes from, if it [may be private](crate::Entry::may_be_private).
     pub(crate) private_sources: BTreeSet<String>,
     /// All URLs or hosts of registries that the project names for the package, including the public registry and its mirrors.
@@ -120,6 +128,10 @@ impl Installation {
         self.fingerprints.extend(other.fingerprints);
         self.patch_files.extend(other.patch_files);
         self.bundled_names.extend(other.bundled_names);
+        self.unknown_keys.extend(other.unknown_keys);
+        if let Some(commands) = other.commands {
+            self.commands.get_or_insert_default().extend(commands);
+        }
         self.file_hosts.extend(other.file_hosts);
         self.unpinned_places.extend(other.unpinned_places);
         self.is_from_source |= other.is_from_source;

@@ -2,6 +2,7 @@
 
 pub(crate) mod bun;
 pub(crate) mod lock;
+mod other_keys;
 pub(crate) mod pnpm;
 pub(crate) mod yarn;
 
@@ -93,7 +94,7 @@ fn source(name: &str, version: &str, place: &str) -> Source {
 }
 
 /// Whether a place is marked as a folder or file of this machine.
-fn is_local(place: &str) -> bool {
+pub(crate) fn is_local(place: &str) -> bool {
     let is_archive = !place.contains([':', '/']) && place.strip_suffix(".tgz").is_some();
     is_archive || ["file:", "link:", "workspace:", "portal:", "root:", ".", "/", "~/"].iter().any(|begin| place.starts_with(begin))
 }

@@ -22,6 +22,9 @@ pub use scopes::{Privacy, PrivateScopes};
 /// Stands for the public cargo registry, which lock files name by a fixed URL even if it is read through a mirror.
 const PUBLIC_CARGO_REGISTRY: &str = "the public registry";
 
+/// The name that pnpm has built in for the public registry.
+const PUBLIC_NAME: &str = "npmjs";
+
 /// The claim of a registry to be the main one of a file. The fields are compared in this order.
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 struct Rank {
@@ -71,6 +74,28 @@ impl Entry {
     pub fn add_private_source(&mut self, url: &str) {
         self.installation.private_sources.insert(without_secrets(url));
         self.installation.sources.insert(without_secrets(url));
+    }
+
+    /// Records that the lock file takes the package from the registry with this name. The name stands in for a URL until one is known.
+    pub(crate) fn name_registry(&mut self, name: &str) {
+        self.installation.note(name);
+        self.installation.registry_name = Some(name.to_owned());
+        if name != PUBLIC_NAME {
+            self.add_private_source(name);
+        }
+    }
+
+    /// The name of the registry in pnpm's settings that the package comes from.
+    pub fn registry_name(&self) -> Option<&str> {
+        self.installation.registry_name.as_deref()
+    }
+
+    /// Replaces the [name of the package's registry](Self::registry_name) with its URL.
+    pub fn locate_registry(&mut self, url: &str) {
+        let Installation { registry_name: Some(name), private_sources, sources, .. } = &mut self.installation else { return };
+        private_sources.remove(name);
+        sources.remove(name);
+        self.add_private_source(url);
     }
 
     /// The scope of an npm package from a registry, without `@`.

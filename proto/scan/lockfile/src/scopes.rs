@@ -1,4 +1,4 @@
-//! Reads the registries that the configuration files of npm, pnpm and Yarn assign to scopes.
+//! Reads the registries that the configuration files of npm, pnpm and Yarn assign to scopes and to names.
 //!
 //! The lock files of pnpm and Yarn usually have no URLs, so only these files show that a package is private. A pull request can edit them,
 //! so a scan never contacts these registries, and environment variables in their URLs are not expanded.
@@ -41,6 +41,17 @@ pub fn registries_in(file_name: &str, bytes: &[u8]) -> BTreeMap<String, String> 
     let Settings { default, mut scopes } = if file_name == YARNRC { of_yarnrc(&text) } else { of_npmrc(&text) };
     scopes.retain(|_, registry| !registry.is_empty() && !default.as_ref().is_some_and(|default| address::is_same(registry, default)));
     scopes
+}
+
+/// Returns the URL of each named registry, given the content of `pnpm-workspace.yaml`.
+pub fn named_registries(bytes: &[u8]) -> BTreeMap<String, String> {
+    #[derive(Deserialize)]
+    struct Workspace {
+        #[serde(default, rename = "namedRegistries")]
+        named: BTreeMap<String, String>,
+    }
+    let own = from_yaml::<Workspace>(&decode(bytes).unwrap_or_default()).unwrap_or_default().into_iter().flat_map(|it| it.named);
+    [("gh".to_owned(), "https://npm.pkg.github.com/".to_owned())].into_iter().chain(own).collect()
 }
 
 fn of_npmrc(text: &str) -> Settings {

@@ -6,7 +6,7 @@ use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 
 use quorate_lockfile::Entry;
-use quorate_lockfile::actions::{self, MANIFEST_NAMES, NESTING_MAX, UseTarget};
+use quorate_lockfile::actions::{self, LOCK_PATH, LockedActions, MANIFEST_NAMES, NESTING_MAX, UseTarget};
 use quorate_lockfile::project::{Item, Open, Refusal};
 
 use crate::git::nearest_checkout;
@@ -79,12 +79,17 @@ impl ActionSource {
         let repository = repository_of(path);
         let root = Root::new(&self.root, &self.excluded).ok();
         let mut items = Vec::new();
+        let lock_file = repository.join(LOCK_PATH);
+        let locked = locked_actions(path, &lock_file, open).unwrap_or_else(|reason| {
+            items.push(Item::unread(&lock_file, Some(1), reason));
+            LockedActions::default()
+        });
         let mut seen = BTreeSet::from([path.to_owned()]);
         let mut pending = VecDeque::from([Pending { path: path.to_owned(), kind: self.kind, bytes, depth: 0 }]);
         while let Some(file) = pending.pop_front() {
             for entry in file.entries(&repository) {
                 let Some((kind, candidates)) = local_files(&entry, &repository) else {
-                    items.push(Item::of(&file.path, entry));
+                    items.push(entry.locked_by(&locked).map_or_else(|| Item::of(&file.path, entry), |pinned| Item::of(&lock_file, pinned)));
                     continue;
                 };
                 if candidates.iter().any(|path| seen.contains(path)) {
@@ -123,6 +128,15 @@ impl Pending {
         let directory = self.path.parent().unwrap_or(&self.path);
         let names = directory.strip_prefix(repository).unwrap_or(directory).iter().filter(|name| *name != ".");
         actions::entries(definition, &names.map(OsStr::to_string_lossy).collect::<Vec<_>>().join("/"))
+    }
+}
+
+/// Returns the commits that the repository's lock file has for the file at `path`, if that is a workflow.
+fn locked_actions(path: &Path, lock_file: &Path, open: Open<'_>) -> Result<LockedActions, String> {
+    match workflow_repository(path).map(|_| open(lock_file)) {
+        Some(Ok(bytes)) => LockedActions::read(&bytes, &path.file_name().unwrap_or_default().to_string_lossy()),
+        Some(Err(error)) if !is_missing(&error) => Err(error.to_string()),
+        _ => Ok(LockedActions::default()),
     }
 }
 

@@ -16,7 +16,7 @@ use quorate_lockfile::{EarlierOrigins, Entry, Source, patches};
 
 use crate::earlier::{Earlier, Revision};
 use crate::search::{Search, SearchError};
-use crate::{Error, File, Origin};
+use crate::{Error, File, Origin, unlocked};
 
 /// The difference between the working tree and a revision.
 #[derive(Debug)]
@@ -30,6 +30,10 @@ pub struct Changes {
     pub unread: BTreeSet<String>,
     /// The versions that the changed packages had.
     pub earlier: EarlierVersions,
+    /// The number of dependency files that the project's settings exclude.
+    pub excluded: usize,
+    /// The actions among the packages that are left out, if a tag or branch names them. Such a reference can move.
+    pub unpinned_actions: Vec<Item>,
 }
 
 /// The versions that packages had at a revision.
@@ -60,6 +64,13 @@ struct Comparison {
     left_out: HashSet<u64>,
     hasher: RandomState,
     unread: BTreeSet<String>,
+    /// The settings and manifests whose change needs a review.
+    unlocked: Vec<Item>,
+    /// A file that can open each file of the `candidates`, by that file's path.
+    openers: HashMap<String, Rc<File>>,
+    unpinned_actions: Vec<Item>,
+    notes: BTreeSet<String>,
+    excluded: usize,
 }
 
 /// Reads the files that [`project`](crate::project()) reads, and compares them with `revision` itself, as `git diff` does.
@@ -73,16 +84,23 @@ impl Search<'_> {
         let mut at = Revision::named(revision)?;
         let mut comparison = Comparison::default();
         let (mut has_files, mut searched) = (false, BTreeSet::new());
-        for root in self.roots()? {
+        for root in self.for_changes().roots()? {
             let folder = Rc::new(at.folder_of(&root)?);
             let now = root.files();
-            let then = folder.files(&root, &now);
-            has_files |= !now.is_empty();
+            let then = folder.files(&root, &now.files);
+            has_files |= !now.files.is_empty() || now.excluded > 0;
+            comparison.excluded += now.excluded;
             // The root may have had another name.
-            if then.is_empty() && searched.insert(folder.top().path().to_owned()) {
+            if then.files.is_empty() && searched.insert(folder.top().path().to_owned()) {
                 comparison.add_removed(folder.top(), self)?;
             }
-            comparison.add(&folder, &now, then)?;
+            let above = unlocked::settings_above(&folder).into_iter().filter(|path| !root.leaves_out(path)).map(|path| root.file_at(path));
+            comparison.unlocked.extend(unlocked::changes(&folder, &now, &then.compared, &above.collect::<Vec<_>>()));
+            for (path, _) in now.absent_submodules.iter().filter(|(path, commit)| !folder.has_submodule_at(path, commit)) {
+                let name = path.strip_prefix(folder.top().path()).unwrap_or(path).display();
+                comparison.notes.insert(format!("the submodule `{name}` has changed but is not checked out, so its files were not read"));
+            }
+            comparison.add(&folder, &now.files, then.files)?;
         }
         if has_files { Ok(comparison.finish(revision)) } else { Err(SearchError::no_file(self.paths).into()) }
     }
@@ -100,7 +118,7 @@ impl Comparison {
                 is_same.set(is_same.get() && folder.has_same(path, &content));
                 content
             };
-            if let Origin::Unreadable(_) = file.origin {
+            if matches!(file.origin, Origin::Unreadable(_)) && !unlocked::has_same_dependencies(file, folder) {
                 // Nothing reads it, but it must be compared.
                 let _ = open(&file.path);
             }
@@ -111,11 +129,13 @@ impl Comparison {
             // A changed manifest or patch file affects only the patched packages of a lock file that has not changed.
             let items = items.into_iter().map(|item| (has_same_entries && (has_same_patches || !item.entry.patched), item));
             let mut is_unaffected = has_same_entries;
+            let opener = Rc::new(file.clone());
             for (is_unchanged, item) in items.chain(unread_manifests.into_iter().map(|item| (has_same_patches, item))) {
                 if is_unchanged {
                     self.leave_out(&item);
                 } else {
                     is_unaffected = false;
+                    self.openers.entry(item.file.clone()).or_insert_with(|| Rc::clone(&opener));
                     self.candidates.push(item);
                 }
             }
@@ -130,13 +150,16 @@ impl Comparison {
 
     /// Adds the files of a whole checkout that the working tree no longer has.
     fn add_removed(&mut self, top: Earlier, search: Search<'_>) -> Result<(), SearchError> {
-        let removed = top.files(&search.root(top.path())?, &[]).into_iter().filter(|file| !file.path.exists());
+        let removed = top.files(&search.root(top.path())?, &[]).files.into_iter().filter(|file| !file.path.exists());
         let top = Rc::new(top);
         self.earlier_files.extend(removed.map(|file| EarlierFile { folder: Rc::clone(&top), file, is_same_now: false }));
         Ok(())
     }
 
-    fn leave_out(&mut self, Item { file, entry }: &Item) {
+    fn leave_out(&mut self, item @ Item { file, entry }: &Item) {
+        if entry.action().is_some_and(|action| action.reference().is_some() && !action.is_pinned()) {
+            self.unpinned_actions.push(item.clone());
+        }
         if entry.unread.is_some() {
             self.unread.insert(file.clone());
         } else if !entry.gomod_only && !entry.is_toolchain() && entry.source != Some(Source::Path) {
@@ -147,17 +170,19 @@ impl Comparison {
     /// Holds the candidates against each earlier file in turn.
     fn finish(mut self, revision: &str) -> Changes {
         let candidates = std::mem::take(&mut self.candidates);
-        let (mut versions, mut notes) = (EarlierVersions::default(), BTreeSet::new());
+        let (mut versions, mut notes) = (EarlierVersions::default(), std::mem::take(&mut self.notes));
         let mut open: HashMap<_, Vec<usize>> = HashMap::new();
         for (number, item) in candidates.iter().enumerate() {
             versions.now.add(item);
             open.entry((package(&item.entry), item.entry.version.clone())).or_default().push(number);
         }
         let mut origins = EarlierOrigins::default();
+        let mut with_new_command = HashSet::<usize>::new();
         for earlier in self.earlier_files.iter().filter(|_| !candidates.is_empty()) {
             for item in earlier.items(revision, &mut notes) {
                 origins.add(&item);
                 if let Some(numbers) = open.get_mut(&(package(&item.entry), item.entry.version.clone())) {
+                    with_new_command.extend(numbers.iter().filter(|number| candidates[**number].entry.adds_command_to(&item.entry)));
                     numbers.retain(|number| !candidates[*number].entry.is_covered_by(&item.entry));
                 }
                 if !earlier.is_same_now {
@@ -172,14 +197,29 @@ impl Comparison {
             let is_unread_as_before = item.entry.unread.is_some() && self.unread.contains(&item.file);
             if open.contains(&number) && !is_unread_as_before {
                 origins.compare(&mut item);
+                changed.extend(not_understood(&item, with_new_command.contains(&number)));
                 changed.push(item);
             } else {
                 self.leave_out(&item);
             }
         }
-        let project = Project { notes: notes.into_iter().collect(), ..changed.into_iter().collect() };
-        Changes { project, left_out: self.left_out.len(), unread: self.unread, earlier: versions }
+        let mut digests = HashMap::new();
+        for Item { file, entry } in changed.iter_mut().filter(|item| item.entry.unread.is_some() && item.entry.line.is_some()) {
+            let digest = digests.entry(file.clone()).or_insert_with(|| self.openers.get(file)?.digest_of(Path::new(file)));
+            entry.make_reviewable(*digest);
+        }
+        let project = Project { notes: notes.into_iter().collect(), ..changed.into_iter().chain(self.unlocked).collect() };
+        let Self { left_out, unread, excluded, unpinned_actions, .. } = self;
+        Changes { project, left_out: left_out.len(), unread, earlier: versions, excluded, unpinned_actions }
     }
+}
+
+/// Returns an item for the keys of a changed entry that the scan cannot judge.
+fn not_understood(item: &Item, has_new_command: bool) -> Option<Item> {
+    let key = item.entry.unknown_keys().next().or(has_new_command.then_some("bin"))?;
+    let name = item.entry.name.as_deref().unwrap_or_default();
+    let reason = format!("the entry of {name} sets `{key:.40}`, which may change what is installed or run and cannot be checked");
+    Some(Item::unread(Path::new(&item.file), item.entry.line.or(Some(1)), reason))
 }
 
 impl EarlierFile {

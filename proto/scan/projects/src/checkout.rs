@@ -102,6 +102,11 @@ impl Checkout {
         self.reader.borrow_mut().read(&self.tree, &names.join(&b'/'))
     }
 
+    /// The commit that the submodule with this absolute path had.
+    pub(crate) fn submodule_commit(&self, path: &Path) -> Option<&str> {
+        Some(&self.submodules.get(path.strip_prefix(&self.top).ok()?)?.commit)
+    }
+
     /// Git's name for the content of a file in the working tree.
     pub(crate) fn id_of(&self, path: &Path) -> Option<String> {
         let id = run(&self.top, &["hash-object", "--no-filters", "--", dunce::simplified(path).to_str()?], MissingObjects::Leave).ok()?;

@@ -13,7 +13,7 @@ use quorate_proto::Digest;
 
 use crate::checkout::{Blob, Checkout, top_of};
 use crate::git::{GitError, nearest_checkout};
-use crate::search::Root;
+use crate::search::{Found, Root};
 use crate::{Error, File};
 
 /// One revision, in each checkout that has a path of the audit.
@@ -65,11 +65,21 @@ impl Earlier {
         &self.spelt
     }
 
+    /// The number of directories between the top of the checkout and this one.
+    pub(crate) fn depth(&self) -> usize {
+        self.real.strip_prefix(&self.checkout.top).map_or(0, |inner| inner.iter().count())
+    }
+
+    /// Whether the submodule with this absolute path had the same `commit`.
+    pub(crate) fn has_submodule_at(&self, path: &Path, commit: &str) -> bool {
+        self.checkout.submodule_commit(path) == Some(commit)
+    }
+
     /// The files that a root in this folder had. `now` are its files in the working tree.
-    pub(crate) fn files(&self, root: &Root, now: &[File]) -> Vec<File> {
+    pub(crate) fn files(&self, root: &Root, now: &[File]) -> Found {
         if root.excluded.is_none() {
             let is_missing = self.blob(&root.path).is_err_and(|error| error.kind() == io::ErrorKind::NotFound);
-            return if is_missing { Vec::new() } else { root.files() };
+            return if is_missing { Found::default() } else { root.files() };
         }
         let all = self.checkout.files_below(&self.real);
         let all: BTreeSet<_> = all.iter().filter_map(|path| Some(self.spelt.join(path.strip_prefix(&self.real).ok()?))).collect();

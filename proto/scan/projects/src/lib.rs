@@ -12,15 +12,19 @@ mod boundary;
 mod changes;
 mod checkout;
 mod earlier;
+mod exclusion;
 mod git;
 mod history;
 mod ignored;
+mod locks;
 mod manifest;
 mod names;
 mod read;
 mod scopes;
 mod search;
+mod sparse;
 mod tracked;
+mod unlocked;
 mod vendored;
 mod workspace;
 
@@ -29,14 +33,17 @@ use std::path::{Path, PathBuf};
 
 use quorate_lockfile::project::{self, Item, Open, Project, ProjectError, Refusal};
 use quorate_lockfile::{Format, Reading, Source, patches};
+use quorate_proto::Digest;
 
 use actions::{ActionFile, ActionSource};
 use boundary::Boundary;
 pub use boundary::check_named;
 pub use changes::{Changes, EarlierVersions, changes};
+pub use exclusion::Exclusion;
 pub use git::GitError;
 pub use history::{first_pinned, read_at};
 pub use search::{Search, SearchError, find};
+use sparse::Sparse;
 pub use vendored::{Vendored, named_by_file};
 
 const OLD_GO_MOD: &str = "before Go 1.17, go.mod leaves out indirect dependencies, and go.sum is missing or outdated: run `go mod tidy`";
@@ -51,6 +58,7 @@ pub struct File {
     boundary: Boundary,
     /// This is set for a workflow and for the manifest of an action.
     actions: Option<ActionSource>,
+    sparse: Sparse,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -117,8 +125,8 @@ fn open_regular(path: &Path) -> io::Result<Vec<u8>> {
 }
 
 impl File {
-    const fn new(path: PathBuf, origin: Origin, boundary: Boundary) -> Self {
-        Self { path, origin, boundary, actions: None }
+    fn new(path: PathBuf, origin: Origin, boundary: Boundary) -> Self {
+        Self { path, origin, boundary, actions: None, sparse: Sparse::default() }
     }
 
     /// Returns whether this is a workflow or the manifest of an action. Such a file has [items](Self::items), but no reading.
@@ -142,7 +150,16 @@ impl File {
 
     /// Opens this file, or one that it needs.
     fn open(&self, path: &Path) -> io::Result<Vec<u8>> {
-        if self.origin == Origin::Named && path == self.path { open(path) } else { self.boundary.open(path) }
+        let opened = if self.origin == Origin::Named && path == self.path { open(path) } else { self.boundary.open(path) };
+        self.sparse.or_from_git(path, opened)
+    }
+
+    /// Returns the digest by which a reviewer accepts this file, or one that it needs. Line ends do not count, because git converts them.
+    fn digest_of(&self, path: &Path) -> Option<Digest> {
+        // A pipe can be read only once.
+        let content = if path.exists() && !path.is_file() { return None } else { self.open(path) };
+        let content = content.or_else(|error| if read::is_missing(&error) { Ok(Vec::new()) } else { Err(error) }).ok()?;
+        Some(Digest::of(quorate_lockfile::decode(&content).as_deref().map_or(&content, str::as_bytes)))
     }
 
     fn reading_from(&self, open: Open<'_>) -> Result<Option<Reading>, ProjectError> {
@@ -186,7 +203,7 @@ impl File {
         let is_go_module = reading.format == Format::GoMod;
         let toolchain = std::mem::take(&mut reading.toolchain);
         let mut items = project::installation(self.path.clone(), reading, open)?;
-        scopes::mark(&self.path, &mut items);
+        scopes::mark(&self.path, &mut items, &self.sparse);
         items.extend(toolchain.into_iter().map(|entry| Item::of(&self.path, entry)));
         Ok(if is_go_module { self.with_sums(items, open) } else { items })
     }

@@ -22,8 +22,9 @@ pub(crate) enum Kind {
 }
 
 /// Lock files of other package managers, and manifests that have none.
-const FOREIGN: [&str; 37] = [
+const FOREIGN: [&str; 38] = [
     "bun.lockb",
+    "vlt-lock.json",
     "deno.lock",
     "shrinkwrap.yaml",
     "pom.xml",
@@ -74,7 +75,9 @@ pub(crate) fn kind(path: &Path) -> Option<Kind> {
         _ if (name.contains("requirements") || name.contains("constraints") || is_in_requirements) && ends(&[".txt", ".lock", ".in"]) => {
             Kind::Lock(Some(Family::Python))
         }
-        "package-lock.json" | "npm-shrinkwrap.json" | "yarn.lock" | "pnpm-lock.yaml" | "bun.lock" => Kind::Lock(Some(Family::Npm)),
+        "package-lock.json" | "npm-shrinkwrap.json" | "yarn.lock" | "bun.lock" => Kind::Lock(Some(Family::Npm)),
+        // pnpm can keep a lock file for each branch, such as `pnpm-lock.feature.yaml`.
+        _ if name.starts_with("pnpm-lock.") && ends(&[".yaml"]) => Kind::Lock(Some(Family::Npm)),
         _ if ends(&[".lockfile"]) || name == "verification-metadata.xml" => Kind::Lock(Some(Family::Gradle)),
         "go.mod" | "go.sum" | "go.work" | "go.work.sum" | "bom.json" | "bom.xml" | "sbom.json" => Kind::Lock(None),
         _ if ends(&[".cdx.json", ".cdx.xml", ".spdx.json", ".spdx"]) => Kind::Lock(None),

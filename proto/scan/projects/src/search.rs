@@ -2,17 +2,21 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
-use ignore::gitignore::{Gitignore, GitignoreBuilder};
+use ignore::gitignore::Gitignore;
 use ignore::{DirEntry, WalkBuilder};
+use quorate_lockfile::client_settings::is_settings_file;
 use quorate_lockfile::project::{NAMES, Open};
 
 use crate::actions::{ActionFile, ActionSource, repository_of};
 use crate::boundary::Boundary;
+use crate::exclusion::{Exclusion, matcher};
 use crate::ignored::IgnoreFiles;
-use crate::manifest::{comparable, mentions, required};
-use crate::names::{Family, Kind, is_no_project, kind};
+use crate::locks::Locks;
+use crate::names::{Kind, is_no_project, kind};
 use crate::read::is_missing;
+use crate::sparse::{LeftOut, Sparse};
 use crate::tracked::Tracked;
 use crate::{File, Origin, open_regular, workspace};
 
@@ -31,7 +35,7 @@ pub enum SearchError {
     #[error("{} has no lock file: name one", if .0 == Path::new(".") { "this folder".to_owned() } else { format!("`{}`", .0.display()) })]
     NoFile(PathBuf),
     /// A pattern is not valid.
-    #[error("a pattern of --exclude is not valid")]
+    #[error("a pattern of --exclude, or of `exclude` in quorate.toml, is not valid")]
     Pattern(#[source] ignore::Error),
 }
 
@@ -46,12 +50,28 @@ pub struct Search<'a> {
     pub(crate) paths: &'a [PathBuf],
     excluded: &'a [String],
     includes_actions: bool,
+    exclusion: Option<&'a Exclusion>,
+    /// Whether the files are compared with a revision, for which those outside of a sparse checkout count too.
+    is_for_changes: bool,
+}
+
+/// What a search has found below one root.
+#[derive(Default)]
+pub(crate) struct Found {
+    /// The dependency files.
+    pub(crate) files: Vec<File>,
+    /// The manifests and the settings of package clients. They have no packages, but a change to them can decide what is installed.
+    pub(crate) compared: Vec<File>,
+    /// The number of dependency files that the project's settings exclude.
+    pub(crate) excluded: usize,
+    /// The submodules that are not checked out, each with its absolute path and its commit.
+    pub(crate) absent_submodules: Vec<(PathBuf, String)>,
 }
 
 impl<'a> Search<'a> {
     /// Starts a search for dependency files in `paths`, or in the current directory. `excluded` has patterns of `.gitignore`.
     pub const fn new(paths: &'a [PathBuf], excluded: &'a [String]) -> Self {
-        Self { paths, excluded, includes_actions: false }
+        Self { paths, excluded, includes_actions: false, exclusion: None, is_for_changes: false }
     }
 
     /// Sets whether directories are also searched for workflows and action manifests. One that is among the paths is always read.
@@ -60,10 +80,27 @@ impl<'a> Search<'a> {
         Self { includes_actions, ..self }
     }
 
+    /// Leaves out the files in directories that the project's settings exclude. One that is among the paths is always read.
+    #[must_use]
+    pub const fn without(self, exclusion: &'a Exclusion) -> Self {
+        Self { exclusion: Some(exclusion), ..self }
+    }
+
     /// Returns the files among the paths, and those at any depth of the directories among them.
     pub fn find(self) -> Result<Vec<File>, SearchError> {
-        let files: Vec<_> = self.roots()?.iter().flat_map(Root::files).collect();
-        if files.is_empty() { Err(SearchError::no_file(self.paths)) } else { Ok(files) }
+        self.find_and_count_excluded().map(|(files, _)| files)
+    }
+
+    /// Like [`Self::find`], but also returns the number of files that [`Self::without`] has left out.
+    pub fn find_and_count_excluded(self) -> Result<(Vec<File>, usize), SearchError> {
+        let found: Vec<_> = self.roots()?.iter().map(Root::files).collect();
+        let excluded = found.iter().map(|found| found.excluded).sum();
+        let files: Vec<_> = found.into_iter().flat_map(|found| found.files).collect();
+        if files.is_empty() && excluded == 0 { Err(SearchError::no_file(self.paths)) } else { Ok((files, excluded)) }
+    }
+
+    pub(crate) const fn for_changes(self) -> Self {
+        Self { is_for_changes: true, ..self }
     }
 
     pub(crate) fn roots(self) -> Result<Vec<Root>, SearchError> {
@@ -74,7 +111,9 @@ impl<'a> Search<'a> {
     }
 
     pub(crate) fn root(self, path: &Path) -> Result<Root, SearchError> {
-        Ok(Root { includes_actions: self.includes_actions, ..Root::new(path, self.excluded)? })
+        let Self { includes_actions, is_for_changes, .. } = self;
+        let exclusion = self.exclusion.cloned().unwrap_or_default();
+        Ok(Root { exclusion, includes_actions, is_for_changes, ..Root::new(path, self.excluded)? })
     }
 }
 
@@ -91,61 +130,74 @@ pub(crate) struct Root {
     pub(crate) excluded: Option<Gitignore>,
     patterns: Vec<String>,
     boundary: Boundary,
+    exclusion: Exclusion,
     is_default: bool,
     includes_actions: bool,
+    is_for_changes: bool,
 }
 
 impl Root {
     pub(crate) fn new(path: &Path, excluded: &[String]) -> Result<Self, SearchError> {
-        let patterns = || {
-            let mut patterns = GitignoreBuilder::new(path);
-            excluded.iter().try_for_each(|pattern| patterns.add_line(None, pattern).map(drop))?;
-            patterns.build()
-        };
-        let matcher = path.is_dir().then(patterns).transpose().map_err(SearchError::Pattern)?;
+        let matcher = path.is_dir().then(|| matcher(path, excluded)).transpose()?;
         Ok(Self {
             path: path.to_owned(),
             excluded: matcher,
             patterns: excluded.to_vec(),
             boundary: Boundary::around(path),
+            exclusion: Exclusion::default(),
             is_default: false,
             includes_actions: false,
+            is_for_changes: false,
         })
     }
 
     /// Its files in the working tree.
-    pub(crate) fn files(&self) -> Vec<File> {
+    pub(crate) fn files(&self) -> Found {
         let Some(excluded) = &self.excluded else {
             let file = |path, origin| File::new(path, origin, self.boundary.clone());
             let open = |path: &Path| if path == self.path { open_regular(path) } else { self.boundary.open(path) };
             let members = workspace::files(&self.path, &open).into_iter().map(|path| file(path, Origin::Found));
             let workflow = ActionFile::of_named(&self.path).map(|kind| self.with_actions(&self.path, Origin::Named, kind));
-            return [workflow.unwrap_or_else(|| file(self.path.clone(), Origin::Named))].into_iter().chain(members).collect();
+            let files = [workflow.unwrap_or_else(|| file(self.path.clone(), Origin::Named))].into_iter().chain(members).collect();
+            return Found { files, ..Found::default() };
         };
         let Walk { mut found, checkouts } = walk(&self.path, excluded.clone(), Skip::Ignored);
         found.extend(self.usual().filter(|path| path.exists()));
         let mut maybe_tracked = BTreeSet::new();
+        let mut absent = Absent::default();
         let mut unlisted: BTreeSet<_> = checkouts.into_iter().chain([self.path.clone()]).collect();
         // A submodule sorts after the checkout that contains it, so each directory is listed once.
         while let Some(directory) = unlisted.pop_first() {
-            match self.add_tracked(&directory, &mut found) {
+            match self.add_tracked(&directory, &mut found, &mut absent) {
                 Some(submodules) => unlisted.extend(submodules),
                 None => maybe_tracked.extend(walk(&directory, excluded.clone(), Skip::OnlyExcluded).found),
             }
         }
-        let maybe_tracked = maybe_tracked.into_iter().filter(|path| self.wants(path) && !found.contains(path));
-        let mut files = self.files_among(&found, &|path| self.boundary.open(path));
-        files.extend(maybe_tracked.map(|path| File::new(path, Origin::Unreadable(MAYBE_TRACKED), self.boundary.clone())));
-        files
+        let is_unlisted = |path: &PathBuf| is_read(path) && self.wants(path) && !found.contains(path);
+        let maybe_tracked = maybe_tracked.into_iter().filter(|path| is_unlisted(path) && !self.exclusion.matches(&self.path, path));
+        let sparse = Sparse(Arc::new(absent.files));
+        let mut all = self.files_among(&found, &|path| sparse.or_from_git(path, self.boundary.open(path)));
+        all.files.extend(maybe_tracked.map(|path| File::new(path, Origin::Unreadable(MAYBE_TRACKED), self.boundary.clone())));
+        all.files.iter_mut().chain(&mut all.compared).for_each(|file| file.sparse = sparse.clone());
+        Found { absent_submodules: absent.submodules, ..all }
     }
 
-    /// Returns the files to read among the paths that were found below this root.
-    pub(crate) fn files_among(&self, found: &BTreeSet<PathBuf>, open: Open<'_>) -> Vec<File> {
+    /// Sorts the paths that were found below this root.
+    pub(crate) fn files_among(&self, found: &BTreeSet<PathBuf>, open: Open<'_>) -> Found {
         // A workflow can have the name of a dependency file, and is then read as both.
-        let others = found.iter().filter(|path| kind(path).is_some() || ActionFile::by_path(path).is_none());
+        let others = found.iter().filter(|path| kind(path).is_some() || !has_known_name(path));
         let mut files = sorted_out(&others.cloned().collect(), open, &self.boundary);
         files.extend(found.iter().filter_map(|path| Some(self.with_actions(path, Origin::Found, self.action_file(path)?))));
-        files
+        let excluded = files.extract_if(.., |file| self.exclusion.matches(&self.path, &file.path)).count();
+        let is_compared = |path: &&PathBuf| is_settings_file(path) || matches!(kind(path), Some(Kind::Manifest(_)));
+        let compared = found.iter().filter(|path| self.is_for_changes && is_compared(path) && !self.exclusion.matches(&self.path, path));
+        Found { files, compared: compared.map(|path| self.file_at(path.clone())).collect(), excluded, ..Found::default() }
+    }
+
+    /// Returns a file of this root's project that the user did not name.
+    pub(crate) fn file_at(&self, path: PathBuf) -> File {
+        let boundary = self.boundary.of_found(&path);
+        File::new(path, Origin::Found, boundary)
     }
 
     fn action_file(&self, path: &Path) -> Option<ActionFile> {
@@ -155,32 +207,38 @@ impl Root {
     /// Returns a workflow or manifest. Its project begins where its local paths do, also without a checkout.
     fn with_actions(&self, path: &Path, origin: Origin, kind: ActionFile) -> File {
         let actions = Some(ActionSource { kind, root: self.path.clone(), excluded: self.patterns.clone() });
-        File { path: path.to_owned(), origin, boundary: Boundary::around(&repository_of(path)), actions }
+        File { actions, ..File::new(path.to_owned(), origin, Boundary::around(&repository_of(path))) }
     }
 
     /// Adds the dependency files that git tracks below a directory of this root, and returns the submodules below it. Returns `None` if
     /// git fails.
     ///
     /// `.gitignore` has no effect on a tracked file, which is merged and installed like any other.
-    fn add_tracked(&self, directory: &Path, found: &mut BTreeSet<PathBuf>) -> Option<Vec<PathBuf>> {
+    fn add_tracked(&self, directory: &Path, found: &mut BTreeSet<PathBuf>, absent: &mut Absent) -> Option<Vec<PathBuf>> {
         let real = directory.canonicalize().ok()?;
         let tracked = Tracked::around(&real).ok()?;
         let spelt = |path: &Path| Some(directory.join(path.strip_prefix(&real).ok()?));
-        let wanted = |path: &Path| spelt(path).filter(|path| self.wants(path) && is_file_or_unknown(path));
+        let is_left_out = |path: &Path| self.is_for_changes && tracked.left_out.contains_key(path);
+        let wanted = |real: &Path| spelt(real).filter(|path| self.wants(path) && (is_left_out(real) || is_file_or_unknown(path)));
         found.extend(tracked.files.iter().filter_map(|path| wanted(path)));
         // A link can give a file the path of a dependency file, while its real path is excluded, is outside the root, or has no known name.
         for link in tracked.links.iter().filter(|link| link.starts_with(&real)) {
-            let hidden = tracked.behind(link).into_iter().filter(|(file, _)| wanted(file).is_none());
+            let hidden =
+                tracked.behind(link).into_iter().filter(|(file, _)| wanted(file).is_none_or(|it| self.exclusion.matches(&self.path, &it)));
             found.extend(hidden.filter_map(|(_, through_link)| wanted(&through_link)));
         }
+        absent.files.extend(tracked.left_out.into_iter().filter(|_| self.is_for_changes));
+        absent
+            .submodules
+            .extend(tracked.absent_submodules.into_iter().filter(|(path, _)| spelt(path).is_some_and(|it| !self.excludes(&it))));
         let submodules = tracked.submodules.iter().filter(|path| !path.is_symlink()).filter_map(|path| spelt(path));
         Some(submodules.filter(|path| path != directory).collect())
     }
 
-    /// Whether a tracked file below this root is a dependency file that the user has not excluded.
+    /// Whether a tracked file below this root is a dependency file or a client's settings, and the user has not excluded it.
     pub(crate) fn wants(&self, path: &Path) -> bool {
         let kind = kind(path);
-        if self.excluded.is_none() || (kind.is_none() && self.action_file(path).is_none()) {
+        if self.excluded.is_none() || (kind.is_none() && !is_settings_file(path) && self.action_file(path).is_none()) {
             return false;
         }
         // Projects that commit their installed packages also commit each package's manifest, which nothing is installed from.
@@ -193,6 +251,11 @@ impl Root {
         excluded.matched(path, false).is_ignore() || self.folders_above(path).any(|folder| excluded.matched(folder, true).is_ignore())
     }
 
+    /// Returns whether `--exclude` or the project's settings exclude a file.
+    pub(crate) fn leaves_out(&self, path: &Path) -> bool {
+        self.excludes(path) || self.exclusion.matches(&self.path, path)
+    }
+
     fn folders_above<'p>(&self, path: &'p Path) -> impl Iterator<Item = &'p Path> {
         path.ancestors().skip(1).take_while(|folder| *folder != self.path)
     }
@@ -203,6 +266,13 @@ impl Root {
         let names = NAMES.iter().chain(&[workspace::NAME, workspace::SUMS]);
         names.filter(|_| self.is_default).map(|name| self.path.join(name)).filter(|path| self.wants(path))
     }
+}
+
+/// What git tracks below a root, and the working tree lacks.
+#[derive(Default)]
+struct Absent {
+    files: BTreeMap<PathBuf, LeftOut>,
+    submodules: Vec<(PathBuf, String)>,
 }
 
 /// Whether a tracked file is still in the working tree. A file that cannot be inspected counts, so that the report can say why.
@@ -247,8 +317,13 @@ fn walk(folder: &Path, excluded: Gitignore, skip: Skip) -> Walk {
     walk
 }
 
-/// Returns whether a path is that of a dependency file, a workflow or an action manifest.
+/// Returns whether a path is that of a file that a scan reads or compares.
 pub(crate) fn has_known_name(path: &Path) -> bool {
+    is_read(path) || is_settings_file(path)
+}
+
+/// Returns whether a path is that of a dependency file, a workflow or an action manifest.
+fn is_read(path: &Path) -> bool {
     kind(path).is_some() || ActionFile::by_path(path).is_some()
 }
 
@@ -264,21 +339,9 @@ fn path_of(error: &ignore::Error) -> Option<&Path> {
     }
 }
 
-/// The lock files of each family, by the folder of their project.
-struct Locks<'p> {
-    open: Open<'p>,
-    paths: BTreeMap<(Family, &'p Path), Vec<&'p Path>>,
-    /// The text of those that were needed last. A workspace's members all need the same.
-    last: Option<((Family, &'p Path), String)>,
-}
-
 /// Leaves out the files that a lock file stands for, and adds the members of Go workspaces in other folders.
 fn sorted_out(paths: &BTreeSet<PathBuf>, open: Open<'_>, boundary: &Boundary) -> Vec<File> {
-    let mut locks = Locks { open, paths: BTreeMap::new(), last: None };
-    for path in paths {
-        let Some(Kind::Lock(Some(family))) = kind(path) else { continue };
-        locks.paths.entry((family, project_of(path))).or_default().push(path);
-    }
+    let mut locks = Locks::among(paths, open);
     let origin = |path| match kind(path) {
         Some(Kind::Manifest(family)) => (!locks.cover(family, path)).then_some(Origin::Unreadable(NO_LOCK)),
         Some(Kind::Foreign) => Some(Origin::Unreadable(if path.ends_with("pom.xml") { POM } else { FOREIGN })),
@@ -294,49 +357,4 @@ fn sorted_out(paths: &BTreeSet<PathBuf>, open: Open<'_>, boundary: &Boundary) ->
         workspace::files_outside(path, open).into_iter().map(|member| File::new(member, Origin::Found, boundary.of_found(path)))
     });
     files.chain(members).collect()
-}
-
-/// `requirements/base.txt` and `gradle/dependency-locks/compile.lockfile` belong to a folder above their own.
-fn project_of(lock: &Path) -> &Path {
-    let own = lock.ancestors().skip(1).take(2).find(|folder| ["requirements", "gradle"].iter().any(|name| folder.ends_with(name)));
-    own.unwrap_or(lock).parent().unwrap_or(lock)
-}
-
-impl<'p> Locks<'p> {
-    /// Whether a manifest has no dependencies, or the lock files of its folder or of a workspace above have them.
-    fn cover(&mut self, family: Family, manifest: &'p Path) -> bool {
-        let Some(text) = text_of(manifest, self.open) else { return false };
-        let Some(names) = required(&manifest.file_name().unwrap_or_default().to_string_lossy(), &text) else { return true };
-        let own = manifest.parent().unwrap_or(manifest);
-        own.ancestors().any(|folder| {
-            let Some(lock) = self.text(family, folder) else { return false };
-            let member = own.strip_prefix(folder).unwrap_or(own).to_string_lossy().replace('\\', "/");
-            // Cargo and Yarn 1 do not write where the members are.
-            let is_member = member.is_empty() || family == Family::Cargo || lock.contains("# yarn lockfile v1");
-            (is_member || mentions(lock, &comparable(family, &member)))
-                && names.iter().all(|name| mentions(lock, &comparable(family, name)))
-        })
-    }
-
-    /// Whether this is a file of constraints that another file includes. Then only what is required counts.
-    fn include(&self, path: &'p Path) -> bool {
-        let name = path.file_name().unwrap_or_default().to_string_lossy();
-        let others =
-            || path.ancestors().filter_map(|folder| self.paths.get(&(Family::Python, folder))).flatten().filter(|other| **other != path);
-        let is_include = |line: &str| line.trim_start().starts_with('-') && line.contains(&*name);
-        name.contains("constraints") && others().filter_map(|other| text_of(other, self.open)).any(|text| text.lines().any(is_include))
-    }
-
-    fn text(&mut self, family: Family, folder: &'p Path) -> Option<&str> {
-        let paths = self.paths.get(&(family, folder))?;
-        if self.last.as_ref().is_none_or(|(key, _)| *key != (family, folder)) {
-            let texts: Vec<_> = paths.iter().filter_map(|path| text_of(path, self.open)).collect();
-            self.last = Some(((family, folder), comparable(family, &texts.join("\n"))));
-        }
-        self.last.as_ref().map(|(_, text)| text.as_str())
-    }
-}
-
-fn text_of(path: &Path, open: Open<'_>) -> Option<String> {
-    quorate_lockfile::decode(&open(path).ok()?)
 }

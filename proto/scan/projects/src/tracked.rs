@@ -1,11 +1,13 @@
 //! Lists the files that git tracks in a working tree.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use quorate_programs::MissingObjects;
 
 use crate::git::{self, GitError, nearest_checkout};
+use crate::sparse::{LeftOut, absolute};
 
 /// The tracked files of one checkout, without those of its submodules. All paths are absolute.
 #[derive(Default)]
@@ -15,6 +17,10 @@ pub(crate) struct Tracked {
     pub(crate) links: Vec<PathBuf>,
     /// The submodules that are checked out.
     pub(crate) submodules: Vec<PathBuf>,
+    /// The other submodules, each with its commit.
+    pub(crate) absent_submodules: Vec<(PathBuf, String)>,
+    /// The files that a sparse checkout leaves out.
+    pub(crate) left_out: BTreeMap<PathBuf, LeftOut>,
 }
 
 impl Tracked {
@@ -23,24 +29,37 @@ impl Tracked {
     pub(crate) fn around(directory: &Path) -> Result<Self, GitError> {
         let mut tracked = Self::default();
         let Some(top) = nearest_checkout(directory) else { return Ok(tracked) };
-        let listing = match git::run(top, &["ls-files", "-z", "--stage"], MissingObjects::Leave) {
+        let listing = match git::run(top, &["ls-files", "-z", "-t", "--stage"], MissingObjects::Leave) {
             Err(GitError::NoGit) => return Ok(tracked),
             listing => listing?,
         };
-        // Each entry is `MODE ID STAGE`, a tab, and the path.
+        let shared_top = Arc::from(top);
+        // Each entry is `STATUS MODE ID STAGE`, a tab, and the path.
         for entry in listing.split(|byte| *byte == 0) {
             let Some(tab) = entry.iter().position(|byte| *byte == b'\t') else { continue };
             let path = top.join(path_from(&entry[tab + 1..]));
-            if entry.starts_with(b"160000 ") {
-                tracked.submodules.extend(path.join(".git").exists().then_some(path));
+            let about = String::from_utf8_lossy(&entry[..tab]);
+            let [status, mode, id, _] = about.split(' ').collect::<Vec<_>>()[..] else { continue };
+            match mode {
+                "160000" if path.join(".git").exists() => tracked.submodules.push(path.clone()),
+                "160000" => tracked.absent_submodules.push((path.clone(), id.to_owned())),
+                "120000" => tracked.links.push(path.clone()),
+                _ => {}
+            }
+            if mode == "160000" {
                 continue;
             }
-            if entry.starts_with(b"120000 ") {
-                tracked.links.push(path.clone());
+            if status == "S" {
+                tracked.left_out.insert(path.clone(), LeftOut { top: Arc::clone(&shared_top), is_link: mode == "120000" });
             }
             tracked.files.insert(path);
         }
         Ok(tracked)
+    }
+
+    /// Returns whether git may track the file at `path`.
+    pub(crate) fn has(path: &Path) -> bool {
+        absolute(path).is_none_or(|path| Self::around(&path).ok().is_none_or(|tracked| tracked.files.contains(&path)))
     }
 
     /// If `link` points to a directory of the checkout, returns each tracked file in it together with its path through the link.

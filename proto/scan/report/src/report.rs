@@ -90,6 +90,9 @@ pub struct Report {
     target: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     since: Option<Since>,
+    /// The number of dependency files that the project's settings exclude.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    excluded_files: Option<usize>,
     /// Whether the audit has built nothing.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     no_build: bool,
@@ -215,6 +218,7 @@ impl Report {
             checked: None,
             target: None,
             since: None,
+            excluded_files: None,
             no_build: false,
             osv: None,
             trust: None,
@@ -236,6 +240,12 @@ impl Report {
     #[must_use]
     pub fn since(self, since: Since) -> Self {
         Self { since: Some(since), ..self }
+    }
+
+    /// Says how many dependency files the project's settings exclude.
+    #[must_use]
+    pub fn excluding(self, files: usize) -> Self {
+        Self { excluded_files: (files > 0).then_some(files), ..self }
     }
 
     /// Says that the packages were only looked at.

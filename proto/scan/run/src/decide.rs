@@ -91,7 +91,7 @@ pub(crate) fn decide<'a>(facts: &'a PackageFacts<'a>, criteria: &Criteria<'_>) -
         result.digests.insert(commit);
         reviewed.extend(facts.problems.iter().map(Problem::digest).chain([commit]));
     }
-    let acceptance = Acceptance::of(&result, facts.entry(), &reviewed).filter(|_| !facts.imported.lacks_comparison);
+    let acceptance = Acceptance::of(&result, facts.item, &reviewed).filter(|_| !facts.imported.lacks_comparison);
     if acceptance.as_ref().is_some_and(|line| criteria.accepted.has(line)) {
         result.accepted_by = Some(AcceptedBy::Review);
     } else if facts.malware.is_empty() && criteria.baseline.accepts(&result, &facts.item.file, facts.entry()) {
@@ -238,7 +238,7 @@ fn weaker_origin(facts: &PackageFacts<'_>, result: &PackageResult, _: &Criteria<
     entry.new_host().map(|host| Reason::NewHost(host.to_owned())).or(entry.has_lost_hash().then_some(Reason::LostHash))
 }
 
-/// Known malware fails whatever else is known about it, and nothing accepts it. The registry has often removed such a release already.
+/// Known malware fails whatever else is known about it, unless its record is accepted. The registry has often removed such a release already.
 fn malware(facts: &PackageFacts<'_>, _: &PackageResult, _: &Criteria<'_>) -> Option<Reason> {
     (!facts.malware.is_empty()).then(|| Reason::Malware(facts.malware.clone()))
 }

@@ -19,6 +19,7 @@ use quorate_tally::Policy;
 
 use crate::settings::accepted::{self, Accepted};
 use crate::settings::advice::Advice;
+use crate::settings::file::Settings;
 use crate::settings::options::{Invocation, Mode, ScanOptions};
 use crate::settings::standards::Standards;
 use crate::settings::withheld;
@@ -68,18 +69,20 @@ pub(crate) async fn for_scan(invocation: Invocation<'_>, has_coordinator: bool, 
         tell(&notes);
         return Ok(Start::Reported(Box::new(report)));
     }
+    let settings = options.settings()?;
+    audit.exclusion = settings.exclusion()?;
     let mut selection = audit.read(named)?;
     tell(&selection.notes);
+    let unpinned = std::mem::take(&mut selection.unpinned_actions);
+    selection.items.extend(actions::moved_among(unpinned, &settings.private, options, workspace).await?);
     if selection.items.is_empty() {
-        // A change that edits only the settings must not be able to break them.
-        options.settings()?;
         return Ok(Start::Reported(Box::new(selection.comparison.mark(Report::of_empty_scan()))));
     }
     let accepted = Accepted::read(None)?;
     // If the earlier list cannot be read, all acceptances are reported as new.
     let accepted_before = audit.since.as_deref().map(|revision| Accepted::read(Some(revision)).unwrap_or_default());
     let advice = Advice::load(policy, options.pack.as_ref(), has_coordinator)?;
-    let standards = Standards::read(invocation, &advice.policy)?;
+    let standards = Standards::new(invocation, settings, &advice.policy);
     take_mirrors(&mut selection.items, sources.registry_urls()).await;
     let private = mark_private(&mut selection.items, &standards.private, &options.audit.files)?;
     let python = sources.target_python();
@@ -101,8 +104,13 @@ pub(crate) async fn for_verdicts(
     }
     take_mirrors(&mut selection.items, Vec::new()).await;
     let private = actions::private_scopes(&selection.items)?;
-    let reading =
-        Reading { selection, advice: Advice::of(policy.clone()), standards: Standards::read(invocation, policy)?, private, python };
+    let reading = Reading {
+        selection,
+        advice: Advice::of(policy.clone()),
+        standards: Standards::new(invocation, Settings::default(), policy),
+        private,
+        python,
+    };
     Ok(Start::Selected(Box::new(reading.resolve(invocation.options, workspace).await?)))
 }
 

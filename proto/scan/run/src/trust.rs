@@ -36,7 +36,7 @@ pub async fn check(publisher: &Publisher) -> anyhow::Result<Publication> {
 impl SettingsFile {
     /// Reads the file. A missing file counts as empty.
     pub fn read() -> anyhow::Result<Self> {
-        let bytes = match quorate_projects::open_from(Path::new(""), Path::new(FILE)) {
+        let bytes = match quorate_projects::open_from(Path::new(""), &file::nearest_path()) {
             Err(error) if error.kind() == ErrorKind::NotFound => Ok(Vec::new()),
             read => read.map_err(anyhow::Error::from),
         };
@@ -94,7 +94,7 @@ impl SettingsFile {
 
     /// Writes the file atomically.
     pub fn write(&self) -> anyhow::Result<()> {
-        quorate_audit::write_file(Path::new(FILE), &self.bytes())
+        quorate_audit::write_file(&file::nearest_path(), &self.bytes())
     }
 
     fn bytes(&self) -> Vec<u8> {

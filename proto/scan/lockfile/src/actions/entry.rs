@@ -5,7 +5,7 @@ use std::collections::HashSet;
 use quorate_proto::Purl;
 use quorate_proto::action::{ActionError, ActionName, ActionRef, CommitId, VersionTag};
 
-use super::{Definition, Runs, Use, UseTarget};
+use super::{Definition, LockedActions, Runs, Use, UseTarget};
 use crate::{Entry, Fault, Source};
 
 const NOT_IN_REPOSITORY: &str = "the repository has no such action, so what a job puts there at run time is not checked";
@@ -24,6 +24,8 @@ pub struct ActionUse {
     releases: Vec<Purl>,
     used_by: Vec<ActionRef>,
     unchecked_reason: Option<&'static str>,
+    /// The commits that `actions.lock` has for what this action uses.
+    locked: LockedActions,
 }
 
 impl ActionUse {
@@ -107,6 +109,17 @@ impl Entry {
         Self::of_use(used, NOT_IN_REPOSITORY)
     }
 
+    /// Returns the entry that stands for this one if the workflow's lock file pins its reference. It has the line of that file.
+    pub fn locked_by(&self, locked: &LockedActions) -> Option<Self> {
+        let ActionUse { target, written, comment, .. } = self.action()?.clone();
+        let mut used = Use { line: 0, target, written, comment };
+        let (line, below) = locked.apply(&mut used)?;
+        let mut entry = Self::of_action(Use { line, ..used });
+        below.pins().for_each(|pin| entry.installation.note(&pin));
+        entry.installation.action.as_mut()?.locked = below;
+        Some(entry)
+    }
+
     fn of_use(used: Use, reason_if_local: &'static str) -> Self {
         let Use { line, target, written, comment } = used;
         let entry = match &target {
@@ -127,6 +140,7 @@ impl Entry {
             releases: Vec::new(),
             used_by: Vec::new(),
             unchecked_reason,
+            locked: LockedActions::default(),
         };
         if let Some((name, commit)) = action.reference().and_then(|reference| Some((reference.name().clone(), reference.commit()?))) {
             entry.digests.insert(name.digest(&commit).into());
@@ -180,9 +194,12 @@ impl Entry {
             used.target = UseTarget::Remote(reference);
             used.comment = None;
         }
+        let locked = self.action().map(|parent| parent.locked.clone()).unwrap_or_default();
+        locked.apply(&mut used);
         let mut nested = Self { line: self.line, ..Self::of_use(used, IN_WORKSPACE) };
         if let Some((action, parent)) = nested.installation.action.as_mut().zip(self.action()) {
             action.used_by = parent.used_by.iter().chain(parent.reference()).cloned().collect();
+            action.locked = locked;
         }
         nested
     }

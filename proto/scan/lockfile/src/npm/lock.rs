@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, HashSet};
 use serde::Deserialize;
 use serde_json::value::RawValue;
 
+use super::other_keys::OtherKeys;
 use super::{Pin, entry, split};
 use crate::installation::{Machines, words};
 use crate::met::{Met, Parts};
@@ -54,6 +55,8 @@ struct Package {
     libc: Vec<String>,
     /// npm never writes this member, but runs its install scripts.
     scripts: Option<serde::de::IgnoredAny>,
+    #[serde(flatten)]
+    others: OtherKeys,
 }
 
 #[derive(Deserialize)]
@@ -200,7 +203,9 @@ fn tree(top: Option<Listed<'_>>) -> impl Iterator<Item = (String, &RawValue, Res
 
 /// The entry of a folder. `None` for the project's own folders, which are not below `node_modules` and come from nowhere.
 fn of_folder(folder: &str, package: Package) -> Option<Entry> {
-    let Package { name, version, resolved, integrity, patched, link, dev, optional, dev_optional, in_bundle, os, cpu, libc, .. } = package;
+    let Package {
+        name, version, resolved, integrity, patched, link, dev, optional, dev_optional, in_bundle, os, cpu, libc, others, ..
+    } = package;
     let is_fetched = resolved.as_ref().is_some_and(|place| place.contains("://"));
     let installed = folder.rsplit_once("node_modules/").map(|(_, name)| name).or(is_fetched.then_some(folder))?;
     let name = name.as_deref().unwrap_or(installed);
@@ -211,6 +216,7 @@ fn of_folder(folder: &str, package: Package) -> Option<Entry> {
     if let Some(patch) = patched {
         patch.add_to(&mut entry);
     }
+    others.add_with_commands(&mut entry);
     // npm leaves out optional packages only.
     entry.installation.conditions.extend(Machines { os, cpu, libc }.condition().filter(|_| optional));
     Some(Entry {

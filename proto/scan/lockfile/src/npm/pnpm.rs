@@ -4,8 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Deserialize;
 use serde::de::IgnoredAny;
+use serde_json::Value;
 
-use super::{Pin, entry, split};
+use super::other_keys::OtherKeys;
+use super::{Pin, entry, is_local, split};
 use crate::installation::{Machines, words};
 use crate::met::{Met, Parts};
 use crate::syntax::{Members, check_version, from_yaml};
@@ -68,6 +70,8 @@ struct Package {
     libc: Vec<String>,
     #[serde(default, rename = "bundledDependencies", deserialize_with = "words")]
     bundled: Vec<String>,
+    #[serde(flatten)]
+    others: OtherKeys,
 }
 
 #[derive(Deserialize)]
@@ -78,6 +82,8 @@ struct Resolution {
     repo: Option<String>,
     commit: Option<String>,
     directory: Option<String>,
+    #[serde(flatten)]
+    others: OtherKeys,
 }
 
 #[derive(Deserialize)]
@@ -184,17 +190,39 @@ fn split_key<'k>(key: &'k str, format: &Version) -> (&'k str, &'k str) {
 fn of_package(key: &str, package: &Package, format: &Version) -> Entry {
     let (name, version) = split_key(key, format);
     let name = package.name.as_deref().unwrap_or(name);
+    let (registry, version) = with_registry(version)
+        .filter(|_| package.resolution.r#type.is_none())
+        .map_or((None, version), |(registry, version)| (Some(registry), version));
     let version = package.version.as_deref().unwrap_or(version);
-    let Resolution { r#type, integrity, tarball, repo, commit, directory } = &package.resolution;
-    let entry = match (repo, directory) {
+    let Resolution { r#type, integrity, tarball, repo, commit, directory, others } = &package.resolution;
+    let mut entry = match (repo, directory) {
         (Some(repo), _) => {
             let place = format!("{repo}#{}", commit.as_deref().unwrap_or_default());
             entry(name, name, version, None).from(Source::Git, Some(&place))
         }
         (None, Some(folder)) => entry(name, name, version, None).from(Source::Path, Some(folder)),
         // A runtime such as Node.js itself, or what a plugin fetches.
-        (None, None) if r#type.is_some() && tarball.is_none() => entry(name, name, version, None).from(Source::Url, None),
+        (None, None) if r#type.is_some() && tarball.is_none() => fetched_by(entry(name, name, version, None), others),
         (None, None) => entry(name, name, version, tarball.as_deref()),
     };
+    if let Some(registry) = registry {
+        entry.name_registry(registry);
+    }
+    others.add_to(&mut entry);
+    package.others.add_to(&mut entry);
     entry.with(Digest::integrity(integrity.as_deref().unwrap_or_default()))
+}
+
+/// Splits a version from a named registry, such as `work:1.2.0`.
+fn with_registry(version: &str) -> Option<(&str, &str)> {
+    let (registry, plain) = version.split_once(':').filter(|_| !is_local(version))?;
+    nodejs_semver::Version::parse(plain).is_ok().then_some((registry, plain))
+}
+
+/// Completes an entry whose `resolution` has addresses and hashes of its own, such as one of each for every platform.
+fn fetched_by(entry: Entry, resolution: &OtherKeys) -> Entry {
+    let whole = Value::Object(resolution.0.clone().into_iter().collect());
+    let address = ["/url", "/variants/0/resolution/url"].into_iter().find_map(|place| whole.pointer(place)?.as_str());
+    let digest = format!("pnpm-resolution:{}", quorate_proto::Digest::of(whole.to_string().as_bytes()).to_hex());
+    Entry { other_digests: [digest].into(), ..entry.from(Source::Url, address) }
 }

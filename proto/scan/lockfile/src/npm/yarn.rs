@@ -1,5 +1,6 @@
 //! `yarn.lock` of Yarn 1, and of later versions.
 
+mod json;
 pub(crate) mod ranges;
 
 use std::collections::{BTreeMap, HashSet};
@@ -8,6 +9,7 @@ use percent_encoding::percent_decode_str;
 use serde::Deserialize;
 use url::form_urlencoded;
 
+use super::other_keys::OtherKeys;
 use super::{Pin, entry, is_local, split};
 use crate::installation::Machines;
 use crate::met::{Met, Parts};
@@ -64,7 +66,10 @@ fn of_block(requests: &[String], members: &BTreeMap<String, String>) -> Result<E
     // A folder has no `resolved`.
     let is_folder = requests.iter().all(|request| is_local(split(request).1));
     let place = members.get("resolved").map(String::as_str).or(is_folder.then_some(range));
-    Ok(entry(installed, name, version, place).with(Digest::integrity(members.get("integrity").map_or("", String::as_str))))
+    let mut entry = entry(installed, name, version, place).with(Digest::integrity(members.get("integrity").map_or("", String::as_str)));
+    let others = members.iter().filter(|(key, _)| !["name", "version", "resolved", "integrity"].contains(&key.as_str()));
+    OtherKeys::of(others.map(|(key, value)| (key.clone(), value.as_str().into()))).add_to(&mut entry);
+    Ok(entry)
 }
 
 /// The pins in a lock file of any version of Yarn. Lines that cannot be read are skipped.
@@ -139,26 +144,37 @@ struct Locked {
     resolution: Option<String>,
     checksum: Option<String>,
     conditions: Option<String>,
+    #[serde(flatten)]
+    others: OtherKeys,
 }
 
 /// Reads the format of Yarn 2 and later.
 pub(crate) fn berry(text: &str) -> Result<Parts, String> {
+    if text.trim_start().starts_with('{') {
+        return json::lock(text);
+    }
     let documents: Vec<Members<Locked>> = from_yaml(text)?;
-    let all = || documents.iter().flat_map(|document| &document.0);
-    check_version("__metadata.version", all().find(|(_, key, _)| key == "__metadata").and_then(|(.., it)| it.version.as_ref()), 10)?;
-    let entry = |requests: &str, locked: &Locked| {
-        let resolution = locked.resolution.as_deref().filter(|resolution| resolution.len() <= RESOLUTION_BYTES_MAX);
-        let (name, place) = split(resolution.ok_or("the package has no resolution that can be read")?);
-        let installed = split(requests).0;
-        let checksum = locked.checksum.iter().map(|checksum| format!("yarn-cache-zip:{checksum}"));
-        let alias = (installed != name).then(|| installed.to_owned());
-        // Yarn writes no checksum for the optional packages that it may leave out.
-        let conditions = locked.conditions.as_deref().filter(|_| locked.checksum.is_none());
-        let mut entry = of_resolution(name, place);
-        entry.installation.conditions.extend(conditions.and_then(machines).and_then(Machines::condition));
-        Ok(Entry { alias, other_digests: checksum.collect(), ..entry })
+    let all = documents.into_iter().flat_map(|document| document.0);
+    let (metadata, packages): (Vec<_>, Vec<_>) = all.partition(|(_, key, _)| key == "__metadata");
+    check_version("__metadata.version", metadata.first().and_then(|(.., it)| it.version.as_ref()), 10)?;
+    let entry = |requests: &str, Locked { resolution, checksum, conditions, others, .. }| {
+        let mut entry = of_locked(requests, resolution.as_deref(), checksum.as_deref(), conditions.as_deref().and_then(machines))?;
+        others.add_with_commands(&mut entry);
+        Ok(entry)
     };
-    Ok(all().map(|(line, key, locked)| if key == "__metadata" { Met::Nothing } else { Met::at(*line, entry(key, locked)) }).collect())
+    Ok(packages.into_iter().map(|(line, requests, locked)| Met::at(line, entry(&requests, locked))).collect())
+}
+
+/// Makes the entry of a package in a lock file of Yarn 2 or later.
+fn of_locked(requests: &str, resolution: Option<&str>, checksum: Option<&str>, machines: Option<Machines>) -> Result<Entry, String> {
+    let resolution = resolution.filter(|resolution| resolution.len() <= RESOLUTION_BYTES_MAX);
+    let (name, place) = split(resolution.ok_or("the package has no resolution that can be read")?);
+    let mut entry = of_resolution(name, place);
+    let installed = split(requests).0;
+    let alias = (installed != name).then(|| installed.to_owned()).or(entry.alias.take().filter(|_| entry.name.as_deref() != Some(name)));
+    // Yarn writes no checksum for the optional packages that it may leave out.
+    entry.installation.conditions.extend(machines.filter(|_| checksum.is_none()).and_then(Machines::condition));
+    Ok(Entry { alias, other_digests: checksum.iter().map(|checksum| format!("yarn-cache-zip:{checksum}")).collect(), ..entry })
 }
 
 /// Reads conditions such as `(os=linux | os=darwin) & !cpu=ia32`.
@@ -197,7 +213,10 @@ fn of_resolution(name: &str, place: &str) -> Entry {
     if let Some(version) = plain.strip_prefix("npm:") {
         let mut bindings = form_urlencoded::parse(place.split_once("::").unwrap_or_default().1.as_bytes());
         let archive = bindings.find(|(key, _)| key == "__archiveUrl").map(|(_, address)| address);
-        return entry(name, name, version, archive.as_deref());
+        // Yarn 6 may write `npm:NAME@VERSION#URL`.
+        let (release, address) = version.split_once('#').map_or((version, None), |(release, address)| (release, Some(address)));
+        let (real, version) = Some(split(release)).filter(|(_, version)| !version.is_empty()).unwrap_or((name, release));
+        return entry(name, real, version, archive.as_deref().or(address));
     }
     if let Some(patched) = plain.strip_prefix("patch:") {
         let original = percent_decode_str(patched.split('#').next().unwrap_or(patched)).decode_utf8_lossy();

@@ -7,6 +7,7 @@ mod boundary;
 mod history;
 mod patches;
 mod tracked;
+mod unlocked;
 
 use std::fs;
 use std::path::{Path, PathBuf};

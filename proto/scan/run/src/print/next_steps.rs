@@ -12,6 +12,8 @@ use quorate_tally::passage::{Clause, Passage};
 
 use crate::collect::findings::{CheckedFile, Evidence, Method};
 use crate::decide::Decided;
+use crate::settings::accepted::Acceptance;
+use crate::settings::options::Mode;
 use crate::work::failure::Failure;
 
 /// Says what to do about a finding, and when its hold ends. `since` is the revision that `--since` names.
@@ -65,6 +67,9 @@ fn of_failure(decided: &Decided<'_>, clause: Option<Clause>) -> Vec<Prose> {
             Some(record) => Prose::new("Details: ").quoting(format!("https://osv.dev/vulnerability/{record}")),
             None => Prose::new(report),
         });
+        let accept = |record: &String| Acceptance::of_record(record).command(Mode::Scan.command());
+        let purpose = "If a review shows that the record is false, accept it in a separate change: ";
+        steps.extend(decided.facts.malware.iter().map(|record| Prose::new(purpose).quoting(accept(record))));
     } else if state == RowState::OtherBytes {
         steps.push(Prose::new("Find out where the lock file's hash came from, and regenerate the entry from the registry."));
     }
@@ -79,6 +84,7 @@ fn of_hold(decided: &Decided<'_>, file: Option<&CheckedFile>) -> Option<String> 
         }
         RowState::NotLookedAt => "Nothing is known about it, so no option passes it. Scan again.",
         RowState::Unpinned => "Pin its version in a lock file, or skip the file with --exclude.",
+        RowState::NotRead if decided.acceptance.is_some() => "Correct it, or review the change to the file and accept it.",
         RowState::NotRead => "Correct it, or skip the file with --exclude.",
         RowState::Unknown | RowState::Partly => return None,
         _ => return Some(format!("{} {}", review_first(decided), end_of_hold(decided, file))),

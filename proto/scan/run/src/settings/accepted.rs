@@ -1,7 +1,7 @@
 //! Reads and updates `.quorate-accepted`, the project's list of findings that somebody has reviewed and accepted.
 //!
 //! Each line accepts one package, and only with the exact contents that were reviewed. A line has the form `PACKAGE sha256:… suspect`, or
-//! ends in `held` for a less serious finding.
+//! ends in `held` for a less serious finding. A line with only the ID of an OSV record accepts that record as false.
 //!
 //! SPEC cli: `quorate scan`.
 
@@ -10,6 +10,7 @@ use std::io::Write as _;
 use std::str::FromStr;
 
 use quorate_lockfile::Entry;
+use quorate_lockfile::project::Item;
 use quorate_proto::Digest;
 use quorate_report::text::{count, visible};
 use quorate_report::{Outcome, PackageResult, RowState};
@@ -24,10 +25,11 @@ pub(crate) const FILE: &str = ".quorate-accepted";
 /// One accepted finding, which is one line of `.quorate-accepted`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Acceptance {
+    /// The package, the file that was not read, or the ID of an OSV record.
     package: String,
     /// A digest of what was reviewed: the published files or, for a package without a verdict, its version, URL and hashes in the
-    /// dependency file.
-    digest: Digest,
+    /// dependency file. For a changed file that was not read, it is the digest of that file. `None` for an OSV record.
+    digest: Option<Digest>,
     /// Whether the line ends in `suspect` instead of `held`: the reviewer accepted a package that was flagged, and not merely held for
     /// review.
     is_suspect: bool,
@@ -42,7 +44,7 @@ impl Acceptance {
     ///
     /// Returns `None` if the package already passes, or if a review cannot clear it: an advisory names the package, a hash does not match,
     /// or part of the package was not checked.
-    pub(crate) fn of(result: &PackageResult, entry: &Entry, files: &BTreeSet<Digest>) -> Option<Self> {
+    pub(crate) fn of(result: &PackageResult, Item { file, entry }: &Item, files: &BTreeSet<Digest>) -> Option<Self> {
         let (digest, is_suspect) = match result.state() {
             _ if result.outcome() < Outcome::NotEnoughEvidence => return None,
             RowState::Verdict(State::Compromised) => return None,
@@ -50,10 +52,16 @@ impl Acceptance {
                 let is_accused = !(state.is_undecided() || state.is_verified()) || result.details.caveat >= Some(Caveat::Accused);
                 (digest_of_all(files)?, is_accused)
             }
+            RowState::NotRead => return Some(Self { package: visible(file), digest: Some(entry.reviewable_digest()?), is_suspect: false }),
             RowState::Git | RowState::Url | RowState::OtherHost | RowState::Unpinned | RowState::Unknown => (digest_of_pins(entry), false),
             _ => return None,
         };
-        Some(Self { package: visible(&result.name(entry)), digest, is_suspect })
+        Some(Self { package: visible(&result.name(entry)), digest: Some(digest), is_suspect })
+    }
+
+    /// Returns the line that accepts the OSV record with this ID as false.
+    pub(crate) fn of_record(id: &str) -> Self {
+        Self { package: visible(id), digest: None, is_suspect: true }
     }
 
     /// Returns the shell command that adds this line to `.quorate-accepted`. `program` is the command that the user ran.
@@ -76,7 +84,8 @@ fn digest_of_pins(entry: &Entry) -> Digest {
 
 impl std::fmt::Display for Acceptance {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "{} {} {}", self.package, self.digest, if self.is_suspect { "suspect" } else { "held" })
+        let Some(digest) = self.digest else { return f.write_str(&self.package) };
+        write!(f, "{} {digest} {}", self.package, if self.is_suspect { "suspect" } else { "held" })
     }
 }
 
@@ -88,9 +97,14 @@ impl FromStr for Acceptance {
             let (rest, word) = text.trim().rsplit_once(char::is_whitespace)?;
             let (package, digest) = rest.trim_end().rsplit_once(char::is_whitespace)?;
             let is_suspect = [("suspect", true), ("held", false)].into_iter().find(|(own, _)| *own == word)?.1;
-            Some(Self { package: visible(package.trim_end()), digest: digest.parse().ok()?, is_suspect })
+            Some(Self { package: visible(package.trim_end()), digest: Some(digest.parse().ok()?), is_suspect })
         };
-        read().ok_or("expected a package, a SHA-256, and `suspect` or `held`: copy the command from the report")
+        let is_id = |(database, number): (&str, &str)| {
+            let is_number = !number.is_empty() && number.chars().all(|c| c.is_ascii_alphanumeric() || c == '-');
+            is_number && !database.is_empty() && database.chars().all(|c| c.is_ascii_uppercase())
+        };
+        let record = text.trim().split_once('-').is_some_and(is_id).then(|| Self::of_record(text.trim()));
+        record.or_else(read).ok_or("expected a package, a SHA-256, and `suspect` or `held`: copy the command from the report")
     }
 }
 

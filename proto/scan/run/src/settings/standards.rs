@@ -13,6 +13,7 @@ use quorate_tally::cooldown::Cooldowns;
 use quorate_tally::passage::Tolerance;
 use quorate_tally::policy::GateRules;
 
+use super::file::Settings;
 use super::options::{Invocation, Mode};
 use super::trust::TrustSettings;
 use crate::clock::{age, now};
@@ -38,13 +39,12 @@ pub(crate) struct Standards {
 }
 
 impl Standards {
-    /// Reads `quorate.toml`, and completes it with the tables of the user's policy.
-    pub(crate) fn read(invocation: Invocation<'_>, policy: &Policy) -> anyhow::Result<Self> {
+    /// Completes the project's `settings` with the tables of the user's policy.
+    pub(crate) fn new(invocation: Invocation<'_>, settings: Settings, policy: &Policy) -> Self {
         let mut options = invocation.options.audit.clone();
         let trusts_checkout = !invocation.options.no_config;
-        let settings = invocation.options.settings()?;
         let min_age = options.min_age.take_if(|_| invocation.mode == Mode::Scan);
-        Ok(Self {
+        Self {
             mode: invocation.mode,
             private: settings.private.clone(),
             trust: settings.trust.clone(),
@@ -55,7 +55,7 @@ impl Standards {
             rules: policy.gate(),
             reads_all_history: invocation.options.all_history,
             cooldown_min: min_age.map_or(Duration::ZERO, |min_age| age(min_age.since(now()))),
-        })
+        }
     }
 
     /// Returns the revision that `--since` names.

@@ -9,7 +9,7 @@ use anyhow::Context as _;
 use quorate_lockfile::PrivateScopes;
 use serde::Deserialize;
 
-use super::file::{FILE, parse, read_file};
+use super::file::{FILE, nearest_path, parse, read_file};
 
 /// The part of a settings file that counts even if the file does not apply.
 #[derive(Deserialize)]
@@ -21,6 +21,7 @@ struct Tables {
 /// Adds the names from the settings files in reach of `paths` and of the current directory to `scopes`. Returns notes for the user.
 pub(crate) fn add<'p>(scopes: &mut PrivateScopes, paths: impl IntoIterator<Item = &'p Path>) -> anyhow::Result<Vec<String>> {
     let mut notes = Vec::new();
+    let applied = Path::new(".").join(nearest_path()).parent().and_then(|directory| directory.canonicalize().ok());
     for (directory, shown) in directories(paths)? {
         for name in file_names(&directory) {
             let file = shown.join(&name).display().to_string();
@@ -28,9 +29,9 @@ pub(crate) fn add<'p>(scopes: &mut PrivateScopes, paths: impl IntoIterator<Item 
                 notes.push(format!("the settings in `{file}` do not apply, because the file must be named `{FILE}`"));
             }
             let text = read_file(directory.join(&name), None)?;
-            if name == FILE && text.contains("publisher") && Path::new(".").canonicalize().is_ok_and(|current| current != directory) {
+            if name == FILE && applied.as_ref() != Some(&directory) {
                 notes.push(format!(
-                    "the publishers in `{file}` are not used, because a scan reads only the settings of the current directory"
+                    "the settings in `{file}` do not apply, because a scan uses the nearest `{FILE}` in or above the current directory"
                 ));
             }
             // A mistake in a file that does not apply matters only if it may hide a private name.

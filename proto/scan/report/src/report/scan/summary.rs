@@ -165,6 +165,10 @@ impl<'a> Summary<'a> {
                 Prose::new(format!("Skipped: {} that did not change since ", count(*left_out, "package"))).quoting(revision).then("."),
             );
         }
+        if let Some(files) = self.report.excluded_files {
+            sentences
+                .push(Prose::new(format!("Skipped: {} that ", count(files, "dependency file"))).quoting("quorate.toml").then(" excludes."));
+        }
         if let Some((what, target)) = self.report.left_out_counts() {
             let sentence = Prose::new(format!("Skipped: {what} not installed on ")).quoting(target);
             sentences.push(sentence.then(". To check them too, pass ").quoting("--all-files"));

@@ -1,0 +1,59 @@
+//! The project's own files: where its settings are found, and changes that no lock file shows.
+
+use quorate_tests::project::{Lock, Said, World, run};
+use quorate_tests::releases::{committed, git};
+use serde_json::Value;
+
+use crate::{QUORATE, scan, scan_changes};
+
+fn scan_in(world: &World, directory: &str, options: &[&str]) -> Said {
+    run(world.command(QUORATE).current_dir(world.path(directory)).arg("scan").args(world.locations()).args(options))
+}
+
+#[test]
+fn the_nearest_settings_apply_and_a_change_cannot_put_its_own_before_them() {
+    let mut world = World::new(Lock::Npm);
+    world.release("bravo", "1.0.0", 300);
+    let pin = world.release("bravo", "1.1.0", 3);
+    world.pin(&[pin]);
+    let lock = std::fs::read_to_string(world.path("project/package-lock.json")).unwrap();
+    std::fs::remove_file(world.path("project/package-lock.json")).unwrap();
+    committed(&world.path("project"), &[("quorate.toml", "[cooldown]\nchecked = '7d'\n"), ("web/README.md", "")], 1);
+    world.write("project/web/package-lock.json", &lock);
+    assert_eq!(scan_in(&world, "project/web", &[]).0, Some(3));
+
+    world.write("project/web/quorate.toml", "");
+    let (code, screen, notes) = scan_in(&world, "project/web", &[]);
+    assert!(code == Some(0) && notes.contains("the settings in `quorate.toml` do not apply"), "{screen}{notes}");
+    assert_eq!(scan_in(&world, "project/web", &["--since=HEAD"]).0, Some(3));
+}
+
+#[test]
+fn the_settings_exclude_paths_and_the_report_counts_them() {
+    let (world, _) = World::upgraded(Lock::Npm);
+    committed(&world.path("project"), &[("tests/fixtures/Gemfile.lock", ""), ("tests/fixtures/a/package-lock.json", "{")], 1);
+    world.write("project/quorate.toml", "exclude = ['/tests/fixtures']\n");
+    for directory in ["project", "project/tests"] {
+        let (code, screen, notes) = scan_in(&world, directory, &[]);
+        assert!(code == Some(0) && screen.contains("Skipped: 2 dependency files that quorate.toml excludes."), "{screen}{notes}");
+    }
+    let report: Value = serde_json::from_str(&scan(&world, &["--format=json"]).1).unwrap();
+    assert_eq!(report["excludedFiles"], 2);
+    world.write("project/tests/fixtures/Gemfile.lock", "changed");
+    assert_eq!(scan_changes(&world, &[]).0, Some(3), "a change cannot exclude its own files");
+}
+
+#[test]
+fn a_reviewer_accepts_a_changed_setting_only_with_its_content() {
+    let (world, _) = World::upgraded(Lock::Npm);
+    world.write("project/.npmrc", "node-options=--require ./setup.js\n");
+    git(&world.path("project"), &["add", ".npmrc"]);
+    let (code, screen, notes) = scan_changes(&world, &[]);
+    assert!(code == Some(3) && screen.contains("`node-options`") && !screen.contains("setup.js"), "{screen}{notes}");
+    let finding = screen.split("--accept '").nth(1).unwrap_or_else(|| panic!("{screen}")).split('\'').next().unwrap();
+    assert_eq!(run(world.command(QUORATE).args(["scan", "--accept", finding])).0, Some(0));
+    let (code, screen, notes) = scan_changes(&world, &[]);
+    assert!(code == Some(0) && screen.contains("Newly accepted"), "{screen}{notes}");
+    world.write("project/.npmrc", "node-options=--require ./other.js\n");
+    assert_eq!(scan_changes(&world, &[]).0, Some(3));
+}

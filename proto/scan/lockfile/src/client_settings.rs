@@ -1,0 +1,200 @@
+//! Finds the settings of package clients that choose sources, patches or hooks. Implements `docs/spec/cli.md`, section "Changed files".
+//!
+//! A scan cannot follow such a setting, so a change to one needs a review.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+
+use serde_json::Value;
+
+use crate::syntax::{from_toml, from_yaml};
+use crate::{decode, without_secrets};
+
+/// The names of the files that package clients read in a project's directory, or in one above it.
+pub const FILE_NAMES: [&str; 19] = [
+    ".npmrc",
+    ".yarnrc",
+    ".yarnrc.yml",
+    "pnpm-workspace.yaml",
+    "bunfig.toml",
+    ".pnpmfile.cjs",
+    ".pnpmfile.mjs",
+    "pnpmfile.js",
+    ".cargo/config",
+    ".cargo/config.toml",
+    "uv.toml",
+    "pdm.toml",
+    "poetry.toml",
+    "pip.conf",
+    "pip.ini",
+    "pyproject.toml",
+    "Pipfile",
+    ".mvn/extensions.xml",
+    ".mvn/settings.xml",
+];
+
+/// The most characters of a key that a report shows.
+const KEY_CHARS_MAX: usize = 60;
+
+/// The keys that count in one client's settings. Both lists are in lower case, and have only letters.
+struct Keys {
+    containing: &'static [&'static str],
+    exactly: &'static [&'static str],
+}
+
+const NPM: Keys = Keys {
+    containing: &[
+        "cachedir",
+        "cachefolder",
+        "cafile",
+        "checksum",
+        "configdependencies",
+        "globalconfig",
+        "host",
+        "injectenvironment",
+        "integrity",
+        "lockfile",
+        "mirror",
+        "networksettings",
+        "nodegyp",
+        "nodeoptions",
+        "onload",
+        "packagelock",
+        "plugins",
+        "pnpmfile",
+        "preload",
+        "proxy",
+        "registr",
+        "scopes",
+        "scriptshell",
+        "site",
+        "storedir",
+        "strictssl",
+        "unsafehttp",
+        "url",
+        "userconfig",
+        "yarnpath",
+    ],
+    exactly: &["ca", "cache", "git", "security", "shrinkwrap"],
+};
+const CARGO: Keys = Keys {
+    containing: &["registr", "wrapper"],
+    exactly: &["cainfo", "credentialalias", "include", "patch", "paths", "proxy", "rustc", "source"],
+};
+const PYTHON: Keys = Keys {
+    containing: &["findlinks", "host", "index", "mirror", "nobinary", "proxy", "requiresplugins", "verify"],
+    exactly: &["cachedir", "cert", "pypi", "repositories", "source"],
+};
+
+enum Syntax {
+    /// Each line has a key and a value.
+    Lines(&'static Keys),
+    Yaml(&'static Keys),
+    /// The keys count in the tables at these JSON pointers.
+    Toml(&'static Keys, &'static [&'static str]),
+    /// The client runs the file, or the scan knows none of its keys.
+    Whole,
+}
+
+/// How two states of a settings file differ in what decides an installation.
+#[derive(Debug, PartialEq, Eq)]
+pub enum SettingsChange {
+    /// These keys were added, changed or removed.
+    Keys(BTreeSet<String>),
+    /// The file is a program or cannot be parsed, so any change counts.
+    Whole,
+}
+
+/// Returns whether a package client takes settings or code from the file at `path`.
+pub fn is_settings_file(path: &Path) -> bool {
+    Syntax::of(path).is_some()
+}
+
+/// Compares two different states of a file. A missing file is empty. Returns `None` if only harmless settings differ.
+pub fn change(path: &Path, before: &[u8], after: &[u8]) -> Option<SettingsChange> {
+    let syntax = Syntax::of(path)?;
+    let Some(after) = syntax.settings(after) else { return Some(SettingsChange::Whole) };
+    // A client cannot have used a file that does not parse, and its repair must not need a review.
+    let before = syntax.settings(before).unwrap_or_default();
+    let changed = before.keys().chain(after.keys()).filter(|key| before.get(*key) != after.get(*key));
+    let keys: BTreeSet<_> = changed.map(|key| without_secrets(key).chars().take(KEY_CHARS_MAX).collect()).collect();
+    (!keys.is_empty()).then_some(SettingsChange::Keys(keys))
+}
+
+impl Syntax {
+    fn of(path: &Path) -> Option<Self> {
+        let is_in = |directory: &str| path.ancestors().skip(1).take(2).any(|above| above.ends_with(directory));
+        Some(match path.file_name()?.to_string_lossy().to_ascii_lowercase().as_str() {
+            ".npmrc" | ".yarnrc" => Self::Lines(&NPM),
+            ".yarnrc.yml" | "pnpm-workspace.yaml" => Self::Yaml(&NPM),
+            "bunfig.toml" => Self::Toml(&NPM, &["", "/install"]),
+            "config" | "config.toml" if is_in(".cargo") => Self::Toml(&CARGO, &["", "/build", "/http"]),
+            "uv.toml" | "pdm.toml" | "poetry.toml" | "pipfile" => Self::Toml(&PYTHON, &["", "/pip", "/installer"]),
+            "pyproject.toml" => Self::Toml(&PYTHON, &["/tool/uv", "/tool/uv/pip", "/tool/poetry", "/tool/pdm"]),
+            "pip.conf" | "pip.ini" => Self::Lines(&PYTHON),
+            ".pnpmfile.cjs" | ".pnpmfile.mjs" | "pnpmfile.js" => Self::Whole,
+            "extensions.xml" | "settings.xml" if is_in(".mvn") => Self::Whole,
+            name if name.ends_with("js") && (is_in(".yarn/releases") || is_in(".yarn/plugins")) => Self::Whole,
+            _ => return None,
+        })
+    }
+
+    /// Returns the settings that count, or `None` if the file as a whole does. A removed program has none.
+    fn settings(&self, bytes: &[u8]) -> Option<BTreeMap<String, String>> {
+        let text = decode(bytes)?;
+        match self {
+            _ if text.trim().is_empty() => Some(BTreeMap::new()),
+            Self::Lines(keys) => Some(keys.in_lines(&text)),
+            Self::Yaml(keys) => match from_yaml::<Value>(&text).ok()?.as_slice() {
+                [] => Some(BTreeMap::new()),
+                [document] => Some(keys.in_tables(document, &[""])),
+                _ => None,
+            },
+            Self::Toml(keys, tables) => Some(keys.in_tables(&from_toml(&text).ok()?, tables)),
+            Self::Whole => None,
+        }
+    }
+}
+
+impl Keys {
+    fn has(&self, key: &str) -> bool {
+        let letters: String = key.chars().filter(char::is_ascii_alphabetic).map(|letter| letter.to_ascii_lowercase()).collect();
+        // A variable or an escape can spell any key.
+        let is_listed =
+            key.contains(['$', '\\']) || self.exactly.contains(&&*letters) || self.containing.iter().any(|part| letters.contains(part));
+        // npm's credentials begin with the registry's address.
+        let is_credential = key.trim_start_matches('"').starts_with("//");
+        is_listed && !is_credential && !letters.starts_with("npmpublish") && letters != "lockfileversion"
+    }
+
+    fn in_tables(&self, document: &Value, tables: &[&str]) -> BTreeMap<String, String> {
+        let mut settings = BTreeMap::new();
+        for table in tables {
+            for (key, value) in document.pointer(table).and_then(Value::as_object).into_iter().flatten().filter(|(key, _)| self.has(key)) {
+                let path: Vec<_> = table.split('/').skip(1).chain([key.as_str()]).collect();
+                settings.insert(path.join("."), value.to_string());
+            }
+        }
+        settings
+    }
+
+    /// A value includes its section, its repetitions and the indented lines after it, because each of these can change its meaning.
+    fn in_lines(&self, text: &str) -> BTreeMap<String, String> {
+        let mut settings = BTreeMap::<String, String>::new();
+        let mut section = "";
+        let mut continued = None;
+        for line in text.split(['\r', '\n']).filter(|line| !line.trim().is_empty() && !line.trim_start().starts_with(['#', ';'])) {
+            if line.starts_with('[') && line.trim_end().ends_with(']') {
+                section = line.trim_end();
+                continue;
+            }
+            let key = line.trim_start().split(|c: char| c == '=' || c.is_whitespace()).next().unwrap_or_default();
+            continued = Some(key).filter(|key| self.has(key)).or(continued.filter(|_| line.starts_with(char::is_whitespace)));
+            if let Some(key) = continued {
+                let value = settings.entry(key.to_owned()).or_default();
+                value.extend([section].into_iter().chain(line.split_whitespace()).chain(["\n"]));
+            }
+        }
+        settings
+    }
+}
