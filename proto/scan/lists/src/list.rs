@@ -14,6 +14,8 @@ use std::io::{self, BufReader, Read};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+pub use osv::record_names;
+
 use anyhow::{Context as _, bail, ensure};
 use quorate_lockfile::project::{self, Item};
 use quorate_lockfile::release::Releases;

@@ -2,6 +2,7 @@
 //!
 //! Answers are never cached, because a record often appears hours after a release. SPEC cli: Malware records.
 
+mod record;
 #[cfg(test)]
 mod tests;
 
@@ -29,7 +30,7 @@ const PAGES_MAX: usize = 20;
 const ANSWER_BYTES_MAX: u64 = 16 << 20;
 /// The pauses before the second and the third attempt, after a rate limit or a server error.
 const PAUSES: [Duration; 2] = [Duration::from_millis(500), Duration::from_secs(2)];
-/// The IDs of malware records start with this prefix. All other records are vulnerabilities.
+/// A record whose ID starts with this prefix is about malware. Any other record must be read to tell.
 const MALWARE_PREFIX: &str = "MAL-";
 
 /// The IDs of the malware records of each release that has any.
@@ -41,6 +42,8 @@ pub type Records = BTreeMap<Purl, BTreeSet<String>>;
 pub struct Answer {
     /// The records that were found. They count even if another request failed.
     pub records: Records,
+    /// The whole malware records of the packages that were asked about without a version. The caller compares their ranges.
+    pub of_packages: Vec<(Purl, String, serde_json::Value)>,
     /// Why some releases were not checked. `None` if all were.
     pub error: Option<OsvError>,
 }
@@ -64,7 +67,7 @@ pub enum OsvError {
 #[derive(Clone, Debug)]
 pub struct Osv {
     http: Http,
-    endpoint: Url,
+    base: Url,
 }
 
 #[derive(Serialize)]
@@ -77,7 +80,8 @@ struct Query {
     #[serde(skip)]
     release: Purl,
     package: Package,
-    version: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    version: Option<String>,
     #[serde(skip_serializing_if = "String::is_empty")]
     page_token: String,
 }
@@ -108,17 +112,35 @@ struct Record {
 impl Osv {
     /// Creates a client for the server at `base`, which is its URL without `/v1/querybatch`.
     pub fn new(http: Http, base: &Url) -> Self {
-        Self { http, endpoint: with_parts(base, &["v1", "querybatch"]) }
+        Self { http, base: base.clone() }
     }
 
     /// Returns whether OSV has a name for the release.
     pub fn can_name(release: &Purl) -> bool {
-        Query::of(release).is_some()
+        Query::of(release).is_some_and(|query| query.version.is_some())
     }
 
     /// Sends the ecosystem, name and version of each release to the server, and returns their malware records.
     pub async fn malware(&self, releases: &[Purl], time_limit: Duration) -> Answer {
         let deadline = Instant::now() + time_limit;
+        let Answer { records: listed, error, .. } = self.all_records(releases, deadline, time_limit).await;
+        let is_settled = |release: &Purl, id: &str| release.version().is_some() && id.starts_with(MALWARE_PREFIX);
+        let unsettled = listed.iter().flat_map(|(release, ids)| ids.iter().filter(|id| !is_settled(release, id))).cloned().collect();
+        let malicious = self.malicious_among(unsettled, deadline, || OsvError::TimedOut(time_limit)).await;
+        let mut answer = Answer { error: error.or(malicious.error), ..Answer::default() };
+        for (release, id) in listed.iter().flat_map(|(release, ids)| ids.iter().map(move |id| (release, id))) {
+            let record = malicious.records.get(id);
+            if release.version().is_none() {
+                answer.of_packages.extend(record.map(|record| (release.clone(), id.clone(), record.clone())));
+            } else if record.is_some() || is_settled(release, id) {
+                answer.records.entry(release.clone()).or_default().insert(id.clone());
+            }
+        }
+        answer
+    }
+
+    /// Returns the IDs of all records about each release, including vulnerabilities.
+    async fn all_records(&self, releases: &[Purl], deadline: Instant, time_limit: Duration) -> Answer {
         let queries: Vec<_> = releases.iter().filter_map(Query::of).collect();
         let permits = Arc::new(Semaphore::new(REQUESTS_AT_ONCE));
         let mut batches = JoinSet::new();
@@ -129,11 +151,11 @@ impl Osv {
                 let _permit = permits.acquire().await;
                 let mut records = Records::new();
                 let ended = timeout_at(deadline, client.read_pages(batch, &mut records)).await;
-                Answer { records, error: ended.unwrap_or(Err(OsvError::TimedOut(time_limit))).err() }
+                Answer { records, error: ended.unwrap_or(Err(OsvError::TimedOut(time_limit))).err(), ..Answer::default() }
             });
         }
         let mut all = Answer::default();
-        for Answer { records, error } in batches.join_all().await {
+        for Answer { records, error, .. } in batches.join_all().await {
             all.records.extend(records);
             all.error = all.error.or(error);
         }
@@ -150,7 +172,7 @@ impl Osv {
             }
             let mut unfinished = Vec::new();
             for (query, page) in queries.into_iter().zip(pages) {
-                for record in page.vulns.into_iter().flatten().filter(|record| record.id.starts_with(MALWARE_PREFIX)) {
+                for record in page.vulns.into_iter().flatten() {
                     records.entry(query.release.clone()).or_default().insert(record.id);
                 }
                 let token = page.next_page_token.filter(|token| !token.is_empty());
@@ -167,16 +189,17 @@ impl Osv {
     async fn send(&self, queries: &[Query]) -> Result<Vec<Page>, OsvError> {
         let body = bytes::Bytes::from(serde_json::to_vec(&Request { queries }).expect("a query has only strings"));
         let headers = HeaderMap::from_iter([(CONTENT_TYPE, HeaderValue::from_static("application/json"))]);
+        let endpoint = with_parts(&self.base, &["v1", "querybatch"]);
         let mut pauses = PAUSES.into_iter();
         loop {
-            let (status, answer) = self.http.ask(&self.endpoint, headers.clone(), body.clone(), ANSWER_BYTES_MAX).await?;
+            let (status, answer) = self.http.ask(&endpoint, headers.clone(), body.clone(), ANSWER_BYTES_MAX).await?;
             if status == StatusCode::OK {
                 let response = serde_json::from_slice::<Response>(&answer).ok();
                 return response.map(|response| response.results).ok_or(OsvError::Unusable("it is not a list of results"));
             }
             match pauses.next().filter(|_| status == StatusCode::TOO_MANY_REQUESTS || status.is_server_error()) {
                 Some(pause) => sleep(pause).await,
-                None => return Err(RegistryError::Status { url: Box::new(self.endpoint.clone()), status: status.as_u16() }.into()),
+                None => return Err(RegistryError::Status { url: Box::new(endpoint), status: status.as_u16() }.into()),
             }
         }
     }
@@ -185,7 +208,7 @@ impl Osv {
 impl Query {
     fn of(release: &Purl) -> Option<Self> {
         let (ecosystem, name) = release.to_osv()?;
-        let version = release.osv_version()?.to_owned();
+        let version = release.osv_version().map(str::to_owned);
         Some(Self { release: release.clone(), package: Package { ecosystem, name }, version, page_token: String::new() })
     }
 }

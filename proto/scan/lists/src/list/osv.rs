@@ -100,6 +100,19 @@ impl Record {
     }
 }
 
+/// Returns whether an OSV record lists the version of `release`, or has it in a range.
+pub fn record_names(record: &serde_json::Value, release: &Purl) -> bool {
+    let Some((record, version)) = Record::deserialize(record).ok().zip(release.osv_version()) else { return false };
+    let is_about = |affected: &Affected| {
+        let named = affected.package.as_ref()?.named(&Arc::from(""))?;
+        let is_own = named.releases().iter().any(|releases| releases.package.path().eq_ignore_ascii_case(&release.path()));
+        let has_version =
+            |versions: &Option<Versions>| versions.as_ref().is_some_and(|it| it.check(release.version_order(), version) == Ok(true));
+        Some(is_own && affected.versions(&named).iter().any(has_version))
+    };
+    record.affected.iter().flatten().any(|affected| is_about(affected) == Some(true))
+}
+
 impl Package {
     fn named(&self, origin: &Arc<str>) -> Option<Named> {
         let (ecosystem, release) = self.ecosystem.split_once(':').unwrap_or((&self.ecosystem, ""));

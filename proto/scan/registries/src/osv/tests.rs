@@ -26,19 +26,36 @@ async fn serve(answer: impl Fn(&[Value]) -> (u16, Value) + Send + Sync + 'static
             let mut connection = BufReader::new(listener.accept().await.unwrap().0);
             let mut head = String::new();
             while connection.read_line(&mut head).await.unwrap() > 2 {}
-            assert!(head.starts_with("POST /osv/v1/querybatch "), "{head}");
-            let length = head.lines().find_map(|line| line.strip_prefix("content-length: ")).unwrap();
-            let mut body = vec![0; length.parse().unwrap()];
-            connection.read_exact(&mut body).await.unwrap();
-            let queries = serde_json::from_slice::<Value>(&body).unwrap()["queries"].as_array().unwrap().clone();
-            let (status, body) = answer(&queries);
-            seen.lock().unwrap().push(queries);
+            let (status, body) = if let Some(path) = head.strip_prefix("GET /osv/v1/vulns/") {
+                whole_record(path.split(' ').next().unwrap())
+            } else {
+                assert!(head.starts_with("POST /osv/v1/querybatch "), "{head}");
+                let length = head.lines().find_map(|line| line.strip_prefix("content-length: ")).unwrap();
+                let mut body = vec![0; length.parse().unwrap()];
+                connection.read_exact(&mut body).await.unwrap();
+                let queries = serde_json::from_slice::<Value>(&body).unwrap()["queries"].as_array().unwrap().clone();
+                seen.lock().unwrap().push(queries.clone());
+                answer(&queries)
+            };
             let body = body.to_string();
             let reply = format!("HTTP/1.1 {status} -\r\nContent-Length: {}\r\nConnection: close\r\n\r\n{body}", body.len());
             connection.write_all(reply.as_bytes()).await.unwrap();
         }
     });
     (client, requests)
+}
+
+fn whole_record(id: &str) -> (u16, Value) {
+    let mut record = match id {
+        "GHSA-weakness" => json!({ "database_specific": { "cwe_ids": ["CWE-79", "CWE-506"] } }),
+        "GHSA-withdrawn" => json!({ "database_specific": { "cwe_ids": ["CWE-506"] }, "withdrawn": "2026-01-01T00:00:00Z" }),
+        "PYSEC-alias" => json!({ "aliases": ["MAL-2026-2"] }),
+        "RUSTSEC-category" => json!({ "affected": [{ "database_specific": { "categories": ["malicious"] } }] }),
+        "GHSA-missing" => return (404, json!({})),
+        _ => json!({ "database_specific": { "cwe_ids": ["CWE-79"] } }),
+    };
+    record["id"] = id.into();
+    (200, record)
 }
 
 fn client_of(listener: &TcpListener) -> Osv {
@@ -97,6 +114,15 @@ async fn all_batches_and_pages_are_read_and_only_malware_counts() {
     let mut sizes: Vec<_> = requests.lock().unwrap().iter().map(Vec::len).collect();
     sizes.sort_unstable();
     assert_eq!(sizes, [1, 1, 2, 1000]);
+}
+
+#[tokio::test]
+async fn other_records_count_if_they_are_about_malicious_code() {
+    let ids = ["GHSA-weakness", "GHSA-withdrawn", "GHSA-bug", "GHSA-missing", "PYSEC-alias", "RUSTSEC-category"];
+    let (osv, _) = serve(move |_| (200, json!({ "results": [{ "vulns": ids.map(|id| json!({ "id": id })) }] }))).await;
+    let answer = osv.malware(&releases(&["npm/worm@1.0.0"]), PATIENT).await;
+    assert_eq!(answer.records.into_values().flatten().collect::<Vec<_>>(), ["GHSA-weakness", "PYSEC-alias", "RUSTSEC-category"]);
+    assert!(answer.error.is_some(), "a record that was not read may be about malware");
 }
 
 #[tokio::test]
