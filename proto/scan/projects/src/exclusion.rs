@@ -6,7 +6,6 @@ use std::sync::Arc;
 use ignore::gitignore::{Gitignore, GitignoreBuilder};
 
 use crate::search::SearchError;
-use crate::sparse::absolute;
 
 /// The paths that a project's settings exclude. Unlike those of `--exclude`, the files are still found, so that a report can count them.
 #[derive(Debug, Clone, Default)]
@@ -28,7 +27,7 @@ impl Exclusion {
     pub(crate) fn matches(&self, root: &Path, file: &Path) -> bool {
         let Some((directory, patterns)) = self.0.as_deref() else { return false };
         let below = file.strip_prefix(root).ok().filter(|below| below.iter().all(|name| name != ".."));
-        let real = below.and_then(|below| Some(absolute(&root.join("-"))?.with_file_name(below)));
+        let real = below.and_then(|below| Some(Path::new(".").join(root).canonicalize().ok()?.join(below)));
         let inner = real.as_ref().and_then(|real| real.strip_prefix(directory).ok());
         inner.is_some_and(|inner| patterns.matched_path_or_any_parents(inner, false).is_ignore())
     }

@@ -11,7 +11,7 @@ use crate::sparse::Sparse;
 
 /// Marks the packages of a dependency file whose scope or entry names a registry, according to the files in its directory or above it.
 ///
-/// These files are always read from the working tree, and `--since` does not compare them, because many projects do not commit them.
+/// The current state of these files counts for the revision of `--since` too, because many projects do not commit them.
 /// They may be links to a place outside of the project, because private names would be sent to the public registry without them.
 pub(crate) fn mark(dependency_file: &Path, items: &mut [Item], sparse: &Sparse) {
     // A file that cannot be read assigns nothing, so its packages are checked like any others.

@@ -40,17 +40,20 @@ impl Tracked {
             let path = top.join(path_from(&entry[tab + 1..]));
             let about = String::from_utf8_lossy(&entry[..tab]);
             let [status, mode, id, _] = about.split(' ').collect::<Vec<_>>()[..] else { continue };
-            match mode {
-                "160000" if path.join(".git").exists() => tracked.submodules.push(path.clone()),
-                "160000" => tracked.absent_submodules.push((path.clone(), id.to_owned())),
-                "120000" => tracked.links.push(path.clone()),
-                _ => {}
-            }
             if mode == "160000" {
+                if path.join(".git").exists() {
+                    tracked.submodules.push(path);
+                } else {
+                    tracked.absent_submodules.push((path, id.to_owned()));
+                }
                 continue;
             }
+            let is_link = mode == "120000";
+            if is_link {
+                tracked.links.push(path.clone());
+            }
             if status == "S" {
-                tracked.left_out.insert(path.clone(), LeftOut { top: Arc::clone(&shared_top), is_link: mode == "120000" });
+                tracked.left_out.insert(path.clone(), LeftOut { top: Arc::clone(&shared_top), is_link });
             }
             tracked.files.insert(path);
         }

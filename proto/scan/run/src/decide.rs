@@ -238,7 +238,7 @@ fn weaker_origin(facts: &PackageFacts<'_>, result: &PackageResult, _: &Criteria<
     entry.new_host().map(|host| Reason::NewHost(host.to_owned())).or(entry.has_lost_hash().then_some(Reason::LostHash))
 }
 
-/// Known malware fails whatever else is known about it, unless its record is accepted. The registry has often removed such a release already.
+/// Known malware fails whatever else is known about it. The registry has often removed such a release already.
 fn malware(facts: &PackageFacts<'_>, _: &PackageResult, _: &Criteria<'_>) -> Option<Reason> {
     (!facts.malware.is_empty()).then(|| Reason::Malware(facts.malware.clone()))
 }

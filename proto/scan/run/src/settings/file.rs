@@ -19,7 +19,7 @@ use super::trust::TrustSettings;
 pub(crate) const FILE: &str = "quorate.toml";
 
 /// The contents of `quorate.toml`. Unknown keys are errors, because a misspelt setting would otherwise have no effect.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
+#[derive(Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub(crate) struct Settings {
     cooldown: CooldownTable,
