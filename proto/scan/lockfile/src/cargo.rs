@@ -6,6 +6,7 @@ use serde::Deserialize;
 use toml::Spanned;
 
 use crate::met::{Met, Parts};
+use crate::other_keys::OtherKeys;
 use crate::syntax::{Lines, check_version, from_toml};
 use crate::{Digest, Entry, Source};
 
@@ -27,6 +28,8 @@ struct Package {
     version: String,
     source: Option<String>,
     checksum: Option<String>,
+    #[serde(flatten)]
+    others: OtherKeys,
 }
 
 pub(crate) fn lock(text: &str) -> Result<Parts, String> {
@@ -40,11 +43,12 @@ pub(crate) fn lock(text: &str) -> Result<Parts, String> {
 }
 
 fn entry(package: &Package, metadata: &BTreeMap<String, String>) -> Result<Entry, String> {
-    let Package { name, version, source, checksum } = package;
+    let Package { name, version, source, checksum, others } = package;
     let name = name.get_ref();
     let old = source.as_ref().and_then(|source| metadata.get(&format!("checksum {name} {version} ({source})")));
     let digest = checksum.as_ref().or(old).filter(|hex| *hex != "<none>").map(|hex| Digest::pinned(hex)).transpose()?;
-    let entry = Entry::new("cargo", name, Some(version)).with(digest.flatten());
+    let mut entry = Entry::new("cargo", name, Some(version)).with(digest.flatten());
+    others.add_to(&mut entry);
     Ok(match source.as_deref() {
         None => entry.from(Source::Path, None),
         // Cargo writes the public registry in this way, by whatever protocol it was asked.

@@ -7,6 +7,8 @@ use std::path::Path;
 
 use serde_json::Value;
 
+use crate::declared::split_requirement;
+use crate::python::normal;
 use crate::syntax::{from_toml, from_yaml};
 use crate::{decode, without_secrets};
 
@@ -35,6 +37,28 @@ pub const FILE_NAMES: [&str; 19] = [
 
 /// The most characters of a key that a report shows.
 const KEY_CHARS_MAX: usize = 60;
+
+/// The build requirements that most Python projects have. No lock file pins a build requirement, so any other one needs a review.
+const USUAL_BUILD_REQUIREMENTS: [&str; 18] = [
+    "cffi",
+    "cython",
+    "flit-core",
+    "hatch-fancy-pypi-readme",
+    "hatch-vcs",
+    "hatchling",
+    "maturin",
+    "meson-python",
+    "numpy",
+    "packaging",
+    "pdm-backend",
+    "poetry-core",
+    "pybind11",
+    "scikit-build-core",
+    "setuptools",
+    "setuptools-scm",
+    "uv-build",
+    "wheel",
+];
 
 /// The keys that count in one client's settings. Both lists are in lower case, and have only letters.
 struct Keys {
@@ -82,8 +106,20 @@ const CARGO: Keys = Keys {
     exactly: &["cainfo", "credentialalias", "include", "patch", "paths", "proxy", "rustc", "source"],
 };
 const PYTHON: Keys = Keys {
-    containing: &["findlinks", "host", "index", "mirror", "nobinary", "proxy", "requiresplugins", "verify"],
-    exactly: &["cachedir", "cert", "pypi", "repositories", "source"],
+    containing: &[
+        "excludenewer",
+        "extrabuild",
+        "findlinks",
+        "host",
+        "index",
+        "mirror",
+        "nobinary",
+        "proxy",
+        "requiresplugins",
+        "upgrade",
+        "verify",
+    ],
+    exactly: &["cachedir", "cert", "forkstrategy", "nosources", "prerelease", "pypi", "repositories", "resolution", "source"],
 };
 
 enum Syntax {
@@ -150,7 +186,10 @@ impl Syntax {
                 [document] => Some(keys.in_tables(document, &[""])),
                 _ => None,
             },
-            Self::Toml(keys, tables) => Some(keys.in_tables(&from_toml(&text).ok()?, tables)),
+            Self::Toml(keys, tables) => {
+                let document = from_toml(&text).ok()?;
+                Some(keys.in_tables(&document, tables).into_iter().chain(unusual_build_requirements(&document)).collect())
+            }
             Self::Whole => None,
         }
     }
@@ -197,4 +236,15 @@ impl Keys {
         }
         settings
     }
+}
+
+/// Returns a setting for each build requirement that is unusual or has an address. Its versions do not count, because none is pinned.
+fn unusual_build_requirements(document: &Value) -> impl Iterator<Item = (String, String)> {
+    let lines = document["build-system"]["requires"].as_array().into_iter().flatten().filter_map(Value::as_str);
+    lines.filter_map(|line| {
+        let name = normal(split_requirement(line).0);
+        let address = line.contains(['@', '/']).then_some(line);
+        let is_usual = address.is_none() && USUAL_BUILD_REQUIREMENTS.contains(&name.as_str());
+        (!is_usual).then(|| (format!("build-system.requires.{name}"), address.unwrap_or_default().to_owned()))
+    })
 }

@@ -19,6 +19,12 @@ impl Digest {
         &self.0
     }
 
+    /// Returns the forms in which lock files write the digest's value: hex, and base64.
+    pub fn spellings(&self) -> [String; 2] {
+        let hex = self.0.rsplit(':').next().unwrap_or_default();
+        [hex.to_owned(), BASE64.encode(&HEXLOWER.decode(hex.as_bytes()).unwrap_or_default())]
+    }
+
     fn of(algorithm: &str, bytes: &[u8]) -> Option<Self> {
         let algorithm = algorithm.to_ascii_lowercase().replace('-', "");
         let length = match algorithm.as_str() {

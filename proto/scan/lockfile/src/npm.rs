@@ -2,8 +2,8 @@
 
 pub(crate) mod bun;
 pub(crate) mod lock;
-mod other_keys;
 pub(crate) mod pnpm;
+pub mod unanswered;
 pub(crate) mod yarn;
 
 use percent_encoding::percent_decode_str;
@@ -12,6 +12,12 @@ use url::Url;
 
 use crate::address::npm_release;
 use crate::{Digest, Entry, Source};
+
+/// Returns whether `version` is in `range`, or `None` if one of them is something else, such as an address or a tag.
+pub(crate) fn is_in_range(version: &str, range: &str) -> Option<bool> {
+    let range = nodejs_semver::Range::parse(range).ok().filter(|_| !range.contains([':', '/']))?;
+    Some(range.satisfies(&version.parse().ok()?))
+}
 
 /// A package in the lock file's own words, for a program that installs from the file. Nothing in it is validated.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

@@ -86,7 +86,7 @@ impl Entry {
 }
 
 /// The spelling under which installers compare names.
-fn normal(name: &str) -> String {
+pub(crate) fn normal(name: &str) -> String {
     pep508_rs::PackageName::new(name.to_owned()).map_or_else(|_| name.to_owned(), |name| name.to_string())
 }
 

@@ -137,3 +137,8 @@ pub(crate) fn check_version(key: &str, version: Option<impl fmt::Display>, newes
         _ => Err(format!("its `{key}` is {version:.20}, and only versions up to {newest} are known: use a newer release of Quorate")),
     }
 }
+
+/// Returns the members of a table. Any other value has none.
+pub(crate) fn members(table: &serde_json::Value) -> impl Iterator<Item = (&String, &serde_json::Value)> {
+    table.as_object().into_iter().flatten()
+}

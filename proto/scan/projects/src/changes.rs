@@ -15,6 +15,7 @@ use quorate_lockfile::release::unqualified;
 use quorate_lockfile::{EarlierOrigins, Entry, Source, patches};
 
 use crate::earlier::{Earlier, Revision};
+use crate::names::{Kind, kind};
 use crate::search::{Search, SearchError};
 use crate::{Error, File, Origin, unlocked};
 
@@ -88,14 +89,17 @@ impl Search<'_> {
             let folder = Rc::new(at.folder_of(&root)?);
             let now = root.files();
             let then = folder.files(&root, &now.files);
-            has_files |= !now.files.is_empty() || now.excluded > 0;
+            has_files |= !now.files.is_empty()
+                || now.excluded > 0
+                || now.compared.iter().any(|file| matches!(kind(&file.path), Some(Kind::Manifest(_))));
             comparison.excluded += now.excluded;
             // The root may have had another name.
             if then.files.is_empty() && searched.insert(folder.top().path().to_owned()) {
                 comparison.add_removed(folder.top(), self)?;
             }
-            let above = unlocked::settings_above(&folder).into_iter().filter(|path| !root.leaves_out(path)).map(|path| root.file_at(path));
-            comparison.unlocked.extend(unlocked::changes(&folder, &now, &then.compared, &above.collect::<Vec<_>>()));
+            let above = unlocked::settings_above(&folder).into_iter().filter(|path| !root.leaves_out(path));
+            let above = above.map(|path| File { sparse: now.sparse.clone(), ..root.file_at(path) });
+            comparison.unlocked.extend(unlocked::changes(&folder, &now, &then, &above.collect::<Vec<_>>(), &mut comparison.notes));
             for (path, _) in now.absent_submodules.iter().filter(|(path, commit)| !folder.has_submodule_at(path, commit)) {
                 let name = path.strip_prefix(folder.top().path()).unwrap_or(path).display();
                 comparison.notes.insert(format!("the submodule `{name}` has changed but is not checked out, so its files were not read"));

@@ -11,6 +11,7 @@ mod actions;
 mod boundary;
 mod changes;
 mod checkout;
+mod coverage;
 mod earlier;
 mod exclusion;
 mod git;

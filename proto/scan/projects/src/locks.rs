@@ -1,8 +1,10 @@
 //! Finds the lock files that stand for a manifest.
 
+use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
+use quorate_lockfile::declared::Manifest;
 use quorate_lockfile::project::Open;
 
 use crate::manifest::{comparable, mentions, required};
@@ -14,6 +16,10 @@ pub(crate) struct Locks<'p> {
     paths: BTreeMap<(Family, &'p Path), Vec<&'p Path>>,
     /// The text of those that were needed last. A workspace's members all need the same.
     last: Option<((Family, &'p Path), String)>,
+    /// All files that were found.
+    found: &'p BTreeSet<PathBuf>,
+    /// The names in their `package.json` files. Yarn 1 does not list the packages of a workspace.
+    own_names: OnceCell<BTreeSet<String>>,
 }
 
 /// Returns the directory of the project that a lock file belongs to.
@@ -28,7 +34,7 @@ pub(crate) fn project_of(lock: &Path) -> &Path {
 
 impl<'p> Locks<'p> {
     pub(crate) fn among(paths: &'p BTreeSet<PathBuf>, open: Open<'p>) -> Self {
-        let mut locks = Self { open, paths: BTreeMap::new(), last: None };
+        let mut locks = Self { open, paths: BTreeMap::new(), last: None, found: paths, own_names: OnceCell::new() };
         for path in paths {
             let Some(Kind::Lock(Some(family))) = kind(path) else { continue };
             locks.paths.entry((family, project_of(path))).or_default().push(path);
@@ -44,13 +50,18 @@ impl<'p> Locks<'p> {
         own.ancestors().any(|folder| {
             let Some(lock) = self.text(family, folder) else { return false };
             let member = own.strip_prefix(folder).unwrap_or(own).to_string_lossy().replace('\\', "/");
+            let is_of_yarn_1 = lock.contains("# yarn lockfile v1");
             // Cargo, Yarn 1 and Rush with npm do not write where the members are.
-            let is_member = member.is_empty()
-                || family == Family::Cargo
-                || ["# yarn lockfile v1", "@rush-temp/"].iter().any(|mark| lock.contains(mark));
-            (is_member || mentions(lock, &comparable(family, &member)))
-                && names.iter().all(|name| mentions(lock, &comparable(family, name)))
+            let is_member = member.is_empty() || family == Family::Cargo || is_of_yarn_1 || lock.contains("@rush-temp/");
+            let is_member = is_member || mentions(lock, &comparable(family, &member));
+            let missing: Vec<_> = names.iter().filter(|name| is_member && !mentions(lock, &comparable(family, name))).collect();
+            is_member && missing.into_iter().all(|name| is_of_yarn_1 && self.own_names().contains(name))
         })
+    }
+
+    fn own_names(&self) -> &BTreeSet<String> {
+        let name_in = |path: &PathBuf| Some(Manifest::parse("package.json", &text_of(path, self.open)?)?.own()?.0.to_owned());
+        self.own_names.get_or_init(|| self.found.iter().filter(|path| path.ends_with("package.json")).filter_map(name_in).collect())
     }
 
     /// Whether this is a file of constraints that another file includes. Then only what is required counts.

@@ -1,5 +1,6 @@
 //! Whether a lock file stands for a manifest. Pure.
 
+use quorate_lockfile::declared::split_requirement;
 use serde_json::Value;
 
 use crate::names::Family;
@@ -58,7 +59,7 @@ fn of_member<'m>(name: &'m str, how: &Value) -> Option<&'m str> {
 }
 
 fn of_requirement(line: &str) -> Option<&str> {
-    line.split(|c: char| !c.is_ascii_alphanumeric() && !"-_.".contains(c)).next().filter(|_| !line.contains(';'))
+    (!line.contains(';')).then(|| split_requirement(line).0)
 }
 
 /// A text in the spelling in which names are compared.

@@ -18,6 +18,7 @@ use crate::names::{Kind, is_no_project, kind};
 use crate::read::is_missing;
 use crate::sparse::{LeftOut, Sparse};
 use crate::tracked::Tracked;
+use crate::unlocked::is_searched_lock;
 use crate::{File, Origin, open_regular, workspace};
 
 const HERE: &str = ".";
@@ -60,12 +61,16 @@ pub struct Search<'a> {
 pub(crate) struct Found {
     /// The dependency files.
     pub(crate) files: Vec<File>,
-    /// The manifests and the settings of package clients. They have no packages, but a change to them can decide what is installed.
+    /// The files in which a change can decide what is installed without adding a package: manifests, settings and some lock files.
     pub(crate) compared: Vec<File>,
+    /// The manifests that the project's settings exclude. Another manifest can still make them a part of its installation.
+    pub(crate) excluded_manifests: Vec<File>,
     /// The number of dependency files that the project's settings exclude.
     pub(crate) excluded: usize,
     /// The submodules that are not checked out, each with its absolute path and its commit.
     pub(crate) absent_submodules: Vec<(PathBuf, String)>,
+    /// The files that a sparse checkout leaves out.
+    pub(crate) sparse: Sparse,
 }
 
 impl<'a> Search<'a> {
@@ -159,7 +164,8 @@ impl Root {
             let members = workspace::files(&self.path, &open).into_iter().map(|path| file(path, Origin::Found));
             let workflow = ActionFile::of_named(&self.path).map(|kind| self.with_actions(&self.path, Origin::Named, kind));
             let files = [workflow.unwrap_or_else(|| file(self.path.clone(), Origin::Named))].into_iter().chain(members).collect();
-            return Found { files, ..Found::default() };
+            let compared = (self.is_for_changes && is_searched_lock(&self.path)).then(|| file(self.path.clone(), Origin::Named));
+            return Found { files, compared: compared.into_iter().collect(), ..Found::default() };
         };
         let Walk { mut found, checkouts } = walk(&self.path, excluded.clone(), Skip::Ignored);
         found.extend(self.usual().filter(|path| path.exists()));
@@ -178,8 +184,8 @@ impl Root {
         let sparse = Sparse(Arc::new(absent.files));
         let mut all = self.files_among(&found, &|path| sparse.or_from_git(path, self.boundary.open(path)));
         all.files.extend(maybe_tracked.map(|path| File::new(path, Origin::Unreadable(MAYBE_TRACKED), self.boundary.clone())));
-        all.files.iter_mut().chain(&mut all.compared).for_each(|file| file.sparse = sparse.clone());
-        Found { absent_submodules: absent.submodules, ..all }
+        all.files.iter_mut().chain(&mut all.compared).chain(&mut all.excluded_manifests).for_each(|file| file.sparse = sparse.clone());
+        Found { absent_submodules: absent.submodules, sparse, ..all }
     }
 
     /// Sorts the paths that were found below this root.
@@ -189,9 +195,12 @@ impl Root {
         let mut files = sorted_out(&others.cloned().collect(), open, &self.boundary);
         files.extend(found.iter().filter_map(|path| Some(self.with_actions(path, Origin::Found, self.action_file(path)?))));
         let excluded = files.extract_if(.., |file| self.exclusion.matches(&self.path, &file.path)).count();
-        let is_compared = |path: &&PathBuf| is_settings_file(path) || matches!(kind(path), Some(Kind::Manifest(_)));
-        let compared = found.iter().filter(|path| self.is_for_changes && is_compared(path) && !self.exclusion.matches(&self.path, path));
-        Found { files, compared: compared.map(|path| self.file_at(path.clone())).collect(), excluded, ..Found::default() }
+        let is_compared =
+            |path: &&PathBuf| is_settings_file(path) || is_searched_lock(path) || matches!(kind(path), Some(Kind::Manifest(_)));
+        let compared = found.iter().filter(|path| self.is_for_changes && is_compared(path)).map(|path| self.file_at(path.clone()));
+        let (mut excluded_manifests, compared): (Vec<_>, _) = compared.partition(|file| self.exclusion.matches(&self.path, &file.path));
+        excluded_manifests.retain(|file| matches!(kind(&file.path), Some(Kind::Manifest(_))));
+        Found { files, compared, excluded_manifests, excluded, ..Found::default() }
     }
 
     /// Returns a file of this root's project that the user did not name.

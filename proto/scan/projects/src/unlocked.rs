@@ -1,33 +1,39 @@
-//! Finds the changes that can decide what is installed although no lock file shows them: in the settings of package clients, and in
-//! manifests. Implements `docs/spec/cli.md`, section "Changed files".
+//! Finds the changes that can decide what is installed although no lock file shows them: in the settings of package clients, in
+//! manifests, and in the dependencies that a lock file leaves open. Implements `docs/spec/cli.md`, section "Changed files".
 
-use std::collections::BTreeSet;
+use std::cell::LazyCell;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use quorate_lockfile::client_settings::{self, FILE_NAMES, SettingsChange};
-use quorate_lockfile::declared::{Locked, Manifest};
-use quorate_lockfile::project::Item;
-use quorate_lockfile::{Source, decode};
-use quorate_proto::PackageType;
+use quorate_lockfile::declared::Manifest;
+use quorate_lockfile::project::{Item, Open};
+use quorate_lockfile::{decode, unanswered};
 
+use crate::File;
+use crate::coverage::{Coverage, parse, requirement_files};
 use crate::earlier::Earlier;
-use crate::locks::project_of;
-use crate::manifest::mentions;
-use crate::names::{Family, Kind, kind};
+use crate::names::{Kind, kind};
 use crate::read::is_missing;
 use crate::search::Found;
 use crate::tracked::Tracked;
-use crate::{File, Origin};
 
 /// The most keys or packages that a row names.
 const NAMED_MAX: usize = 5;
 
-/// Returns an item for each settings file or manifest whose change needs a review. `then` has those of the revision, and `above` the
-/// settings in the directories above the searched one.
-pub(crate) fn changes(folder: &Earlier, now: &Found, then: &[File], above: &[File]) -> Vec<Item> {
+/// Returns an item for each file whose change needs a review. `above` has the settings in the directories above the searched one.
+pub(crate) fn changes(folder: &Earlier, now: &Found, then: &Found, above: &[File], notes: &mut BTreeSet<String>) -> Vec<Item> {
     let mut seen = BTreeSet::new();
-    let files = now.compared.iter().chain(then).chain(above).filter(|file| seen.insert(&file.path));
-    files.filter_map(|file| change_of(file, folder, now)).collect()
+    let files = now.compared.iter().chain(&then.compared).chain(above).filter(|file| seen.insert(&file.path));
+    let change_of =
+        |file: &File| if is_searched_lock(&file.path) { change_of_lock(file, folder) } else { change_of_settings(file, folder) };
+    let mut items: Vec<_> = files.filter_map(change_of).collect();
+    for item in of_manifests(folder, now, then, notes) {
+        if items.iter().all(|other| other.file != item.file) {
+            items.push(item);
+        }
+    }
+    items
 }
 
 /// Returns the paths at which clients look for settings in the directory of `folder`, and above it in the same checkout.
@@ -36,14 +42,14 @@ pub(crate) fn settings_above(folder: &Earlier) -> Vec<PathBuf> {
     directories.take(folder.depth() + 1).flat_map(|directory| FILE_NAMES.map(|name| directory.join(name))).collect()
 }
 
-/// Returns whether a manifest without a lock file has the dependencies that it had at the revision.
+/// Returns whether a manifest without a lock file has changed, but has the dependencies that it had at the revision.
 pub(crate) fn has_same_dependencies(file: &File, folder: &Earlier) -> bool {
-    let states = file.open(&file.path).ok().zip(folder.open(&file.path).ok());
-    let manifests = states.and_then(|(now, then)| manifest(&file.path, &now).zip(manifest(&file.path, &then)));
+    let states = file.open(&file.path).ok().zip(folder.open(&file.path).ok()).filter(|(now, then)| now != then);
+    let manifests = states.and_then(|(now, then)| parse(&file.path, &now).zip(parse(&file.path, &then)));
     manifests.is_some_and(|(now, then)| now.has_dependencies_of(&then))
 }
 
-fn change_of(file: &File, folder: &Earlier, found: &Found) -> Option<Item> {
+fn change_of_settings(file: &File, folder: &Earlier) -> Option<Item> {
     let path = &file.path;
     let now = file.open(path);
     if folder.has_same(path, &now) {
@@ -61,74 +67,82 @@ fn change_of(file: &File, folder: &Earlier, found: &Found) -> Option<Item> {
         Ok(now) => now,
     };
     let then = then.unwrap_or_default();
-    let reason = match client_settings::change(path, &then, &now).filter(|_| has_shared_settings()) {
-        Some(SettingsChange::Keys(keys)) => {
-            format!("it changes {}, which can decide what a package client installs or runs", listed(&keys))
-        }
-        Some(SettingsChange::Whole) => "a package client runs it or takes settings from it, and its content cannot be checked".to_owned(),
-        None => {
-            let names = unlocked_dependencies(path, &then, &now, found)?;
-            format!("its lock file does not have what it now requires of {}: update the lock file", listed(&names))
-        }
+    let reason = match client_settings::change(path, &then, &now).filter(|_| has_shared_settings())? {
+        SettingsChange::Keys(keys) => format!("it changes {}, which can decide what a package client installs or runs", listed(&keys)),
+        SettingsChange::Whole => "a package client runs it or takes settings from it, and its content cannot be checked".to_owned(),
     };
-    let mut item = Item::unread(path, Some(1), reason);
-    item.entry.make_reviewable(file.digest_of(path));
-    Some(item)
+    Some(for_review(file, reason))
 }
 
-/// Returns the packages for which a changed manifest asks anew, and that the lock files of its project do not cover.
-fn unlocked_dependencies(path: &Path, then: &[u8], now: &[u8], found: &Found) -> Option<BTreeSet<String>> {
-    let now = manifest(path, now)?;
-    let earlier = manifest(path, then).map(|then| then.declared()).unwrap_or_default();
-    let mut new = &now.declared() - &earlier;
-    // A manifest that no lock file covers has an item already.
-    if new.is_empty() || found.files.iter().any(|file| file.path == path) {
+fn for_review(file: &File, reason: String) -> Item {
+    let mut item = Item::unread(&file.path, Some(1), reason);
+    item.entry.make_reviewable(file.digest_of(&file.path));
+    item
+}
+
+/// Returns whether the file at `path` is a lock file that clients complete if it lacks a package.
+pub(crate) fn is_searched_lock(path: &Path) -> bool {
+    path.file_name().is_some_and(|name| unanswered::is_searched(&name.to_string_lossy()))
+}
+
+/// Returns an item if a lock file no longer answers a dependency of one of its packages. Removing an override can cause that too.
+fn change_of_lock(lock: &File, folder: &Earlier) -> Option<Item> {
+    let inputs = [lock.path.clone(), lock.path.with_file_name("package.json"), lock.path.with_file_name(".npmrc")];
+    if inputs.iter().all(|path| folder.has_same(path, &lock.open(path))) {
         return None;
     }
-    let mut locked = locked_for(path, now.kind(), found)?;
-    new.retain(|declared| !locked.covers(declared));
-    for sibling in found.compared.iter().filter(|other| !new.is_empty() && other.path.file_name() == path.file_name()) {
-        let sibling = sibling.open(&sibling.path).ok().and_then(|bytes| manifest(path, &bytes));
-        if let Some((name, version)) = sibling.as_ref().and_then(Manifest::own) {
-            locked.add_package(name, version);
-        }
-    }
-    let names: BTreeSet<_> = new.into_iter().filter(|declared| !locked.covers(declared)).map(|declared| declared.name).collect();
-    (!names.is_empty()).then_some(names)
+    let requests = |open: Open<'_>| {
+        let [text, manifest, settings] = inputs.each_ref().map(|path| open(path).ok().and_then(|bytes| decode(&bytes)).unwrap_or_default());
+        let manifest = Manifest::parse("package.json", &manifest);
+        let overridden: BTreeSet<_> = manifest.iter().flat_map(Manifest::overridden).collect();
+        let ignores_peers = settings.lines().any(|line| line.replace(' ', "") == "legacy-peer-deps=true");
+        let mut all = unanswered::unanswered(&lock.path.file_name().unwrap_or_default().to_string_lossy(), &text);
+        all.retain(|request| !(overridden.contains(&request.name) || (request.is_peer && ignores_peers)));
+        all
+    };
+    let now = Some(requests(&|path| lock.open(path))).filter(|now| !now.is_empty())?;
+    let names: BTreeSet<_> = now.difference(&requests(&|path| folder.open(path))).map(|request| request.name.clone()).collect();
+    let reason =
+        format!("it lacks a version of {} that its packages require, so a client may install any: update the lock file", listed(&names));
+    (!names.is_empty()).then(|| for_review(lock, reason))
 }
 
-/// Reads the lock files that are nearest to a manifest, and those further up that name its directory. Returns `None` if it has none.
-fn locked_for(manifest: &Path, ecosystem: PackageType, found: &Found) -> Option<Locked> {
-    let family = match ecosystem {
-        PackageType::Npm => Family::Npm,
-        PackageType::Cargo => Family::Cargo,
-        _ => Family::Python,
+/// Returns an item for each manifest that newly declares something that the lock files lack, because it or they have changed.
+fn of_manifests(folder: &Earlier, now: &Found, then: &Found, notes: &mut BTreeSet<String>) -> Vec<Item> {
+    let files = || now.compared.iter().chain(&now.excluded_manifests);
+    let is_changed = |file: &&File| {
+        let content = file.open(&file.path);
+        let python = content.as_ref().ok().filter(|_| file.path.ends_with("pyproject.toml")).and_then(|bytes| parse(&file.path, bytes));
+        let mut included = python.iter().flat_map(|manifest| requirement_files(&file.path, manifest));
+        !folder.has_same(&file.path, &content) || included.any(|path| !folder.has_same(&path, &file.open(&path)))
     };
-    let is_lock = |file: &&File| file.origin == Origin::Found && kind(&file.path) == Some(Kind::Lock(Some(family)));
-    let locks: Vec<_> = found.files.iter().filter(is_lock).collect();
-    let nearest = manifest.ancestors().find(|directory| locks.iter().any(|lock| project_of(&lock.path) == *directory))?;
-    let mut locked = Locked::new(ecosystem);
-    for lock in locks {
-        let project = project_of(&lock.path);
-        let Some(member) = manifest.parent().and_then(|own| own.strip_prefix(project).ok()) else { continue };
-        let text = lock.open(&lock.path).ok().and_then(|bytes| decode(&bytes)).unwrap_or_default();
-        if project != nearest && !mentions(&text, &member.to_string_lossy().replace('\\', "/")) {
-            continue;
-        }
-        locked.add_text(&text);
-        for Item { entry, .. } in lock.items_from(&|path| lock.open(path)).unwrap_or_default() {
-            // A link has no version, so the manifest that it leads to decides.
-            let version = entry.version.as_deref().or((entry.source != Some(Source::Registry)).then_some("0.0.0"));
-            for name in entry.name.iter().chain(&entry.alias) {
-                locked.add_package(name, version);
+    let locks = now.files.iter().chain(&then.files).filter(|file| matches!(kind(&file.path), Some(Kind::Lock(Some(_)))));
+    let changed: BTreeSet<_> = files().chain(&then.compared).chain(locks).filter(is_changed).map(|file| file.path.as_path()).collect();
+    if changed.is_empty() {
+        return Vec::new();
+    }
+    let open_then = |_: &File, path: &Path| folder.open(path);
+    let (coverage, earlier) = (Coverage::of(now, &File::open), LazyCell::new(|| Coverage::of(then, &open_then)));
+    let mut names = BTreeMap::<_, BTreeSet<_>>::new();
+    for File { path, .. } in &now.compared {
+        let Some((ecosystem, project)) = coverage.project_of(path) else { continue };
+        let missing = if changed.iter().any(|file| file.starts_with(project)) { coverage.missing(path) } else { continue };
+        let known = if missing.is_empty() { continue } else { earlier.missing(path) };
+        for (member, declared) in missing.difference(&known) {
+            if !declared.is_feature_of_crate(ecosystem) {
+                names.entry(*member).or_default().insert(declared.name.clone());
+            } else if !changed.contains(project.join("Cargo.lock").as_path()) {
+                let name = &declared.name;
+                notes.insert(format!(
+                    "a new feature of `{name}` may need crates that Cargo.lock lacks: build with `--locked`, which refuses them"
+                ));
             }
         }
     }
-    Some(locked)
-}
-
-fn manifest(path: &Path, bytes: &[u8]) -> Option<Manifest> {
-    Manifest::parse(&path.file_name()?.to_string_lossy(), &decode(bytes)?)
+    // A changed manifest that no lock file covers has an item already.
+    names.retain(|path, _| !(changed.contains(path) && now.files.iter().any(|file| file.path == *path)));
+    let reason = |names| format!("its lock file does not have what it now requires of {}: update the lock file", listed(names));
+    files().filter_map(|file| Some(for_review(file, reason(names.get(file.path.as_path())?)))).collect()
 }
 
 fn listed(names: &BTreeSet<String>) -> String {

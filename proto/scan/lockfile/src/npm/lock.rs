@@ -5,10 +5,10 @@ use std::collections::{BTreeMap, HashSet};
 use serde::Deserialize;
 use serde_json::value::RawValue;
 
-use super::other_keys::OtherKeys;
 use super::{Pin, entry, split};
 use crate::installation::{Machines, words};
 use crate::met::{Met, Parts};
+use crate::other_keys::OtherKeys;
 use crate::syntax::{Lines, check_version, from_json, from_value, too_deep};
 use crate::{DEPTH_MAX, Digest, Entry, Source};
 

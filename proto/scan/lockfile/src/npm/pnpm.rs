@@ -6,10 +6,10 @@ use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::Value;
 
-use super::other_keys::OtherKeys;
 use super::{Pin, entry, is_local, split};
 use crate::installation::{Machines, words};
 use crate::met::{Met, Parts};
+use crate::other_keys::OtherKeys;
 use crate::syntax::{Members, check_version, from_yaml};
 use crate::{Digest, Entry, Source};
 

@@ -9,10 +9,10 @@ use percent_encoding::percent_decode_str;
 use serde::Deserialize;
 use url::form_urlencoded;
 
-use super::other_keys::OtherKeys;
 use super::{Pin, entry, is_local, split};
 use crate::installation::Machines;
 use crate::met::{Met, Parts};
+use crate::other_keys::OtherKeys;
 use crate::syntax::{Members, check_version, from_yaml};
 use crate::{Digest, Entry, Source};
 
@@ -68,7 +68,7 @@ fn of_block(requests: &[String], members: &BTreeMap<String, String>) -> Result<E
     let place = members.get("resolved").map(String::as_str).or(is_folder.then_some(range));
     let mut entry = entry(installed, name, version, place).with(Digest::integrity(members.get("integrity").map_or("", String::as_str)));
     let others = members.iter().filter(|(key, _)| !["name", "version", "resolved", "integrity"].contains(&key.as_str()));
-    OtherKeys::of(others.map(|(key, value)| (key.clone(), value.as_str().into()))).add_to(&mut entry);
+    OtherKeys::of(others.map(|(key, value)| (key.as_str(), value))).add_to(&mut entry);
     Ok(entry)
 }
 

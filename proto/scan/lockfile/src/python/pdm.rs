@@ -8,6 +8,7 @@ use toml::Spanned;
 
 use super::File;
 use crate::met::{Met, Parts};
+use crate::other_keys::OtherKeys;
 use crate::syntax::{Lines, check_version, from_toml};
 use crate::{Entry, Source};
 
@@ -43,6 +44,8 @@ struct Package {
     revision: Option<String>,
     url: Option<String>,
     path: Option<String>,
+    #[serde(flatten)]
+    others: OtherKeys,
 }
 
 pub(crate) fn lock(text: &str) -> Result<Parts, String> {
@@ -70,6 +73,7 @@ fn entry(package: &Package, metadata: &BTreeMap<String, Metadata>) -> Result<Ent
     }
     entry.dev = package.groups.as_ref().map(|groups| !groups.iter().any(|group| group == "default"));
     entry.marker.clone_from(&package.marker);
+    package.others.add_to(&mut entry);
     Ok(match package {
         Package { git: Some(git), revision, .. } => {
             let commit = revision.as_ref().map(|revision| format!("#{revision}")).unwrap_or_default();

@@ -7,6 +7,7 @@ use serde_json::value::RawValue;
 
 use super::{for_python, told_apart};
 use crate::met::{Met, Parts};
+use crate::other_keys::OtherKeys;
 use crate::syntax::{Lines, check_version, from_json, from_value};
 use crate::{Entry, Source};
 
@@ -47,6 +48,8 @@ struct Pinned {
     r#ref: Option<String>,
     path: Option<String>,
     file: Option<String>,
+    #[serde(flatten)]
+    others: OtherKeys,
 }
 
 pub(crate) fn lock(text: &str) -> Result<Parts, String> {
@@ -75,7 +78,8 @@ fn entry(name: &str, package: Package, meta: &Meta) -> Result<Entry, String> {
     let version = pinned.version.as_deref().map(|version| version.trim_start_matches(['=', ' ']));
     let is_range = version.is_some_and(|version| version.contains(['*', '<', '>', '~', ',']) || version.starts_with('!'));
     let entry = Entry::new("pypi", name, version.filter(|_| !is_range)).with_hashes(&pinned.hashes)?.only_if(pinned.markers.as_deref());
-    let entry = Entry { marker: pinned.markers, constraint: pinned.version.filter(|_| is_range), ..entry };
+    let mut entry = Entry { marker: pinned.markers, constraint: pinned.version.filter(|_| is_range), ..entry };
+    pinned.others.add_to(&mut entry);
     let index = meta.sources.iter().find(|source| Some(&source.name) == pinned.index.as_ref()).or(meta.sources.first());
     Ok(match (pinned.git, pinned.path.or(pinned.file)) {
         (Some(git), _) => entry.from(Source::Git, Some(&pinned.r#ref.map_or_else(|| git.clone(), |commit| format!("{git}#{commit}")))),

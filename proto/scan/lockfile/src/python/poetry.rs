@@ -7,6 +7,7 @@ use toml::Spanned;
 
 use super::{File, for_python};
 use crate::met::{Met, Parts};
+use crate::other_keys::OtherKeys;
 use crate::syntax::{Lines, check_version, from_toml};
 use crate::{Entry, Source};
 
@@ -44,6 +45,8 @@ struct Package {
     source: Option<Origin>,
     /// One marker, or one for each group that has any.
     markers: Option<toml::Value>,
+    #[serde(flatten)]
+    others: OtherKeys,
 }
 
 #[derive(Deserialize)]
@@ -65,7 +68,7 @@ pub(crate) fn lock(text: &str) -> Result<Parts, String> {
 }
 
 fn entry(package: &Package, metadata: &Metadata) -> Result<Entry, String> {
-    let Package { name, version, category, groups, optional, files, source, markers } = package;
+    let Package { name, version, category, groups, optional, files, source, markers, others } = package;
     let name = name.get_ref();
     // If several versions of a package are locked, the old lists have their files together, and do not tell them apart.
     let old_files = metadata.files.get(name).into_iter().flatten();
@@ -79,6 +82,7 @@ fn entry(package: &Package, metadata: &Metadata) -> Result<Entry, String> {
     entry.dev =
         category.as_ref().map(|category| category == "dev").or(groups.as_ref().map(|groups| !groups.iter().any(|group| group == "main")));
     entry.optional = *optional;
+    others.add_to(&mut entry);
     let Some(Origin { r#type, url, reference, resolved_reference }) = source else { return Ok(entry) };
     Ok(match r#type.as_str() {
         "git" => {

@@ -7,6 +7,7 @@ use toml::Spanned;
 
 use super::{for_python, newest, told_apart};
 use crate::met::{Met, Parts};
+use crate::other_keys::OtherKeys;
 use crate::syntax::{Lines, check_version, from_toml};
 use crate::{Digest, Entry, Source};
 
@@ -32,6 +33,8 @@ struct Package {
     archive: Option<File>,
     directory: Option<Place>,
     vcs: Option<Place>,
+    #[serde(flatten)]
+    others: OtherKeys,
 }
 
 #[derive(Deserialize)]
@@ -72,6 +75,7 @@ fn entry(package: Package) -> Result<Entry, String> {
     }
     entry.published = newest(files().map(|file| file.uploaded.as_ref()));
     entry.marker = package.marker;
+    package.others.add_to(&mut entry);
     if let Some(Place { url, path, commit }) = package.vcs {
         let commit = commit.map(|commit| format!("#{commit}")).unwrap_or_default();
         return Ok(entry.from(Source::Git, Some(&(url.or(path).unwrap_or_default() + &commit))));

@@ -10,6 +10,7 @@ use toml::Spanned;
 use super::{File, for_python, newest, normal, told_apart};
 use crate::installation::{Condition, Dependant, Dependants};
 use crate::met::{Met, Parts};
+use crate::other_keys::OtherKeys;
 use crate::syntax::{Lines, check_version, from_toml};
 use crate::{Entry, Source};
 
@@ -108,6 +109,7 @@ fn entry(package: &Package) -> Result<Entry, String> {
     let files = || package.sdist.iter().chain(&package.wheels);
     let mut entry = Entry::new("pypi", package.name.get_ref(), package.version.as_deref()).with_files(files())?;
     entry.published = newest(files().map(|file| file.uploaded.as_ref()));
+    OtherKeys::of(package.rest.iter().map(|(key, value)| (key.as_str(), value))).add_to(&mut entry);
     Ok(match &package.source {
         // A registry can be a folder of files.
         Origin::Registry(folder) if !folder.contains("://") => entry.from(Source::Path, Some(folder)),

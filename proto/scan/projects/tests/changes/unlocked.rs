@@ -44,6 +44,9 @@ fn only_the_settings_that_choose_sources_patches_or_hooks_count() {
         (".cargo/config.toml", "", "[build]\nrustc-wrapper = './run'", true),
         ("pyproject.toml", "", "[tool.poetry.urls]\na = 'b'\n[tool.uv]\npackage = false", false),
         ("pyproject.toml", "", "[[tool.uv.index]]\nurl = 'https://registry.example/'", true),
+        ("pyproject.toml", "[build-system]\nrequires = ['ours>=1']", "[build-system]\nrequires = ['Ours>=2', 'flit_core<4']", false),
+        ("pyproject.toml", "", "[build-system]\nrequires = ['hatchling', 'other']", true),
+        ("pyproject.toml", "", "[build-system]\nrequires = ['hatchling @ https://files.example/a.whl']", true),
         ("pip.conf", "[global]\nfind-links =\n  a", "[global]\nfind-links =\n  b", true),
         ("uv.toml", "", "not TOML", true),
     ] {
@@ -77,6 +80,14 @@ fn a_package_json_counts_if_its_lock_file_does_not_have_what_it_requires() {
         (json!({ "overrides": { "parent": { "lib": { ".": "1.2.1" } } } }), true, true),
         (json!({ "pnpm": { "overrides": { "parent>lib@>=1": "1.2.1" } } }), true, true),
         (json!({ "resolutions": { "**/lib": "npm:other@1" } }), true, true),
+        (
+            json!({ "peerDependencies": { "lib": "2", "other": "1" }, "peerDependenciesMeta": { "other": { "optional": true } } }),
+            false,
+            true,
+        ),
+        (json!({ "peerDependencies": { "other": "1" } }), true, true),
+        (json!({ "peerDependencies": { "twin": "npm:lib@1" } }), true, true),
+        (json!({ "pnpm": { "packageExtensions": { "lib": { "dependencies": { "other": "1" } } } } }), true, true),
         (json!({ "packageManager": "pnpm@https://files.example/pnpm.tgz" }), true, true),
     ] {
         let mut after = before.clone();
@@ -85,6 +96,183 @@ fn a_package_json_counts_if_its_lock_file_does_not_have_what_it_requires() {
         assert_eq!(is_reported(&[("package-lock.json", &lock)], "package.json", &before, &after), counts, "{more}");
         assert_eq!(is_reported(&[], "package.json", &before, &after), counts_without_lock, "{more}");
     }
+}
+
+#[test]
+fn a_version_that_only_other_packages_get_does_not_cover_a_direct_dependency() {
+    let packages = json!({ "node_modules/lib": { "version": "2.0.0" }, "node_modules/a/node_modules/lib": { "version": "1.2.0" } });
+    let npm = json!({ "lockfileVersion": 3, "packages": packages }).to_string();
+    let yarn = "# yarn lockfile v1\n\nlib@^1.0.0-0:\n  version \"1.2.0\"\n\nlib@2, lib@^2.0.0:\n  version \"2.0.0\"\n";
+    let requiring = |dependencies| json!({ "dependencies": dependencies }).to_string();
+    for lock in [("package-lock.json", npm.as_str()), ("yarn.lock", yarn)] {
+        for (after, counts) in
+            [(json!({ "lib": "^2.0.0" }), false), (json!({ "lib": "^1.0.0" }), true), (json!({ "lib": "2", "twin": "npm:lib@2" }), true)]
+        {
+            let before = requiring(json!({ "lib": "2" }));
+            assert_eq!(is_reported(&[lock], "package.json", &before, &requiring(after.clone())), counts, "{}: {after}", lock.0);
+        }
+    }
+}
+
+#[test]
+fn a_member_of_a_yarn_1_workspace_may_depend_on_the_version_that_its_sibling_has() {
+    let files = [("yarn.lock", "# yarn lockfile v1\n"), ("core/package.json", r#"{"name": "core", "version": "1.0.0"}"#)];
+    for (range, counts) in [("^1.0.0", false), ("^2.0.0", true)] {
+        let after = json!({ "dependencies": { "core": range } }).to_string();
+        assert_eq!(is_reported(&files, "app/package.json", "{}", &after), counts, "{range}");
+    }
+}
+
+#[test]
+fn a_lock_file_counts_if_it_no_longer_answers_a_dependency() {
+    let npm = json!({ "lockfileVersion": 3, "packages": {
+        "node_modules/lib": { "version": "1.2.0", "dependencies": { "core": "VERSION" } },
+        "node_modules/core": { "version": "1.0.0" },
+    } });
+    let pnpm = pnpm_lock(".", "core@1.0.0", "integrity: a") + "snapshots:\n  core@1.0.0:\n    dependencies:\n      core: VERSION\n";
+    let yarn = "__metadata:\n  version: 8\n\"core@npm:1.0.0\":\n  version: 1.0.0\n  resolution: \"core@npm:1.0.0\"\n  dependencies:\n    core: \"npm:VERSION\"\n";
+    let overriding = [("package.json", r#"{"overrides": {"core": "1.0.0"}}"#)];
+    for (path, form) in [("package-lock.json", npm.to_string()), ("pnpm-lock.yaml", pnpm), ("yarn.lock", yarn.to_owned())] {
+        let [answered, open] = ["1.0.0", "1.0.1"].map(|version| form.replace("VERSION", version));
+        assert!(is_reported(&[], path, &answered, &open), "{path}");
+        assert!(!is_reported(&[], path, &open, &format!("{open}\n")), "{path}");
+        assert!(!is_reported(&overriding, path, &answered, &open), "{path}");
+    }
+}
+
+#[test]
+fn a_manifest_counts_if_only_its_lock_file_changes() {
+    let manifest = ("package.json", r#"{"dependencies": {"lib": "1"}}"#);
+    let nested = npm_lock("1.2.0", "").replace("node_modules/", "node_modules/a/node_modules/");
+    for change in [("package-lock.json", nested.as_str()), ("npm-shrinkwrap.json", r#"{"lockfileVersion": 3, "packages": {}}"#)] {
+        let repository = Repository::with(&[manifest, ("package-lock.json", &npm_lock("1.2.0", ""))]);
+        repository.write(&[change]);
+        assert_eq!(repository.changed(""), ["unread package.json"], "{}", change.0);
+    }
+}
+
+#[test]
+fn a_directory_counts_once_a_manifest_installs_it() {
+    let example = ("examples/a/package.json", r#"{"dependencies": {"other": "1"}}"#);
+    for (manifest, expected) in [
+        (json!({ "workspaces": ["./examples/*"] }), &["unread package.json"][..]),
+        (json!({ "dependencies": { "a": "file:examples/b/../a" } }), &["unread package.json"]),
+        (json!({ "workspaces": ["examples/*", "!examples/a"] }), &NONE),
+    ] {
+        let lock = npm_lock("1.2.0", "").replace("/lib", "/a");
+        let repository = Repository::with(&[example, ("package.json", "{}"), ("package-lock.json", &lock)]);
+        repository.write(&[("package.json", &manifest.to_string())]);
+        assert_eq!(repository.changed(""), expected, "{manifest}");
+    }
+}
+
+#[test]
+fn an_address_in_a_comment_covers_nothing() {
+    let repository = Repository::with(&[("package.json", "{}"), ("pnpm-lock.yaml", &pnpm_lock(".", "lib@1.2.0", "integrity: a"))]);
+    let address = "https://files.example/lib.tgz";
+    let lock = pnpm_lock(".", "lib@1.2.0", "integrity: a").replace("packages:", &format!("packages: # {address}"));
+    repository.write(&[("package.json", &json!({ "dependencies": { "lib": address } }).to_string()), ("pnpm-lock.yaml", &lock)]);
+    assert_eq!(repository.changed(""), ["unread package.json"]);
+}
+
+#[test]
+fn a_new_extra_counts_for_uv_and_a_new_feature_of_a_crate_gets_a_note() {
+    let uv = "version = 1\n[[package]]\nname = 'lib'\nversion = '1.2.0'\nsource = { registry = 'https://registry.example/' }\n";
+    let [before, after] = ["lib", "lib[socks]"].map(|line| format!("[project]\ndependencies = ['{line}']"));
+    assert!(is_reported(&[("uv.lock", uv)], "pyproject.toml", &before, &after));
+
+    let cargo = "version = 3\n[[package]]\nname = 'lib'\nversion = '1.2.0'\nsource = 'sparse+https://registry.example/'\n";
+    let repository = Repository::with(&[("Cargo.lock", cargo), ("Cargo.toml", "[dependencies]\nlib = '1'")]);
+    repository.write(&[("Cargo.toml", "[dependencies]\nlib = { version = '1', features = ['a'] }")]);
+    assert!(repository.changes("").project.notes.iter().any(|note| note.contains("--locked")));
+}
+
+#[test]
+fn a_local_package_covers_only_a_dependency_that_leads_to_it() {
+    let cargo = [
+        ("Cargo.lock", "version = 3\n[[package]]\nname = 'lib'\nversion = '1.2.0'\n"),
+        ("lib/Cargo.toml", "[package]\nname = 'lib'\nversion = '1.2.0'"),
+    ];
+    let local = "[dependencies]\nlib = { path = 'lib', version = '1' }";
+    assert!(is_reported(&cargo, "Cargo.toml", local, "[dependencies]\nlib = '1'"));
+    assert!(!is_reported(&cargo, "Cargo.toml", local, "[dependencies]\nlib = '1'\n[patch.crates-io]\nlib = { path = 'lib' }"));
+
+    assert!(is_reported(&cargo, "Cargo.toml", local, "[dependencies]\nlib = '0.4'\n[patch.crates-io]\nlib = { path = 'lib' }"));
+
+    let uv = [("uv.lock", "version = 1\n[[package]]\nname = 'lib'\nversion = '1.2.0'\nsource = { directory = 'lib' }\n")];
+    let requiring = "[project]\ndependencies = ['lib']\n";
+    assert!(is_reported(&uv, "pyproject.toml", &format!("{requiring}[tool.uv.sources]\nlib = {{ path = 'lib' }}"), requiring));
+
+    let lock =
+        "lockfileVersion: '9.0'\nimporters:\n  .:\n    dependencies:\n      lib:\n        specifier: ^1.1.0\n        version: link:lib\n";
+    let pnpm = [("pnpm-lock.yaml", lock), ("lib/package.json", r#"{"name": "lib", "version": "1.2.0"}"#)];
+    let [before, linked, other] =
+        ["workspace:^1.0.0", "^1.1.0", "^1.0.0"].map(|range| json!({ "dependencies": { "lib": range } }).to_string());
+    assert!(!is_reported(&pnpm, "package.json", &before, &linked));
+    assert!(is_reported(&pnpm, "package.json", &before, &other));
+    let old = "lockfileVersion: 5.3\nimporters:\n  .:\n    specifiers:\n      lib: ^1.1.0\n    dependencies:\n      lib: link:lib\n";
+    assert!(!is_reported(&[("pnpm-lock.yaml", old), pnpm[1]], "package.json", &before, &linked));
+}
+
+#[test]
+fn only_an_override_that_the_client_reads_replaces_a_requirement() {
+    let lock = pnpm_lock(".", "lib@1.2.0", "integrity: a");
+    for (overrides, counts) in
+        [(json!({ "pnpm": { "overrides": { "lib": "1.2.0" } } }), false), (json!({ "overrides": { "lib": "1.2.0" } }), true)]
+    {
+        let mut after = overrides.clone();
+        after["dependencies"] = json!({ "lib": "2.0.0" });
+        assert_eq!(is_reported(&[("pnpm-lock.yaml", &lock)], "package.json", "{}", &after.to_string()), counts, "{overrides}");
+    }
+    let yarn = [("yarn.lock", "__metadata:\n  version: 8\n\"lib@npm:1.2.0\":\n  version: 1.2.0\n  resolution: \"lib@npm:1.2.0\"\n")];
+    assert!(is_reported(&yarn, "package.json", "{}", r#"{"resolutions": {"lib": "^1.2.0"}}"#));
+}
+
+#[test]
+fn a_requirement_for_a_python_that_the_project_does_not_support_needs_no_entry() {
+    let form = "[project]\nrequires-python = '>=3.11'\ndependencies = ['other; python_version < \"X\"']";
+    for (version, counts) in [("3.11", false), ("3.12", true)] {
+        assert_eq!(
+            is_reported(&[("requirements.txt", "lib==1.2.0")], "pyproject.toml", "", &form.replace('X', version)),
+            counts,
+            "{version}"
+        );
+    }
+}
+
+#[test]
+fn an_override_counts_if_the_lock_file_cannot_be_read() {
+    let locks = [("package-lock.json", r#"{"lockfileVersion": 99}"#)];
+    assert!(is_reported(&locks, "package.json", "{}", r#"{"overrides": {"lib": "1.2.1"}}"#));
+}
+
+#[test]
+fn every_lock_format_names_a_new_key_that_is_not_known() {
+    let package = "name = 'lib'\nversion = '1.2.0'\n";
+    let source = "source = { registry = 'https://registry.example/simple' }";
+    let cargo_source = "source = 'sparse+https://registry.example/'";
+    for (path, form) in [
+        ("Cargo.lock", format!("version = 3\n[[package]]\n{package}{cargo_source}\nKEY = []")),
+        ("uv.lock", format!("version = 1\n[[package]]\n{package}{source}\nKEY = []")),
+        ("poetry.lock", format!("[[package]]\n{package}KEY = []")),
+        ("pdm.lock", format!("[[package]]\n{package}KEY = []")),
+        ("pylock.toml", format!("lock-version = '1.0'\n[[packages]]\n{package}KEY = []")),
+        ("Pipfile.lock", json!({ "_meta": {}, "default": { "lib": { "version": "==1.2.0", "KEY": [] } } }).to_string()),
+        ("bun.lock", json!({ "lockfileVersion": 1, "packages": { "lib": ["lib@1.2.0", "", { "KEY": [] }, ""] } }).to_string()),
+    ] {
+        let repository = Repository::with(&[(path, &form.replace("KEY", "dependencies"))]);
+        repository.write(&[(path, &form.replace("KEY", "extras"))]);
+        assert_eq!(repository.changed(""), NONE, "{path}");
+        repository.write(&[(path, &form.replace("KEY", "hook"))]);
+        assert!(repository.changed("").contains(&format!("unread {path}")), "{path}");
+    }
+}
+
+#[test]
+fn settings_that_a_sparse_checkout_leaves_out_have_not_been_removed() {
+    let repository = Repository::with(&[("web/package-lock.json", &npm_lock("1.2.0", "")), (".cargo/config.toml", "paths = ['a']")]);
+    repository.git(&["sparse-checkout", "set", "--cone", "web"]);
+    assert_eq!(repository.changed("web"), NONE);
 }
 
 #[test]
@@ -97,6 +285,10 @@ fn manifests_of_cargo_and_python_count_in_the_same_way() {
         ("Cargo.toml", "[dependencies]\nlib = X", "'1'", "{ git = 'https://git.example/lib' }", true),
         ("pyproject.toml", "[project]\ndependencies = ['X']", "my-lib", "My.Lib[a] >=1.1, <2", false),
         ("pyproject.toml", "[project]\ndependencies = ['X']", "my-lib", "my-lib==1.2.1; os_name == \"posix\"", true),
+        ("uv.toml", "constraint-dependencies = ['X']", "my-lib", "my-lib<1.2", true),
+        ("uv.toml", "override-dependencies = ['X']", "my-lib", "absent==1", false),
+        ("uv.toml", "X", "", "exclude-newer = '2024-01-01'", true),
+        ("uv.toml", "override-dependencies = ['X']", "my-lib", "my-lib==1.2.1", true),
         ("pyproject.toml", "[project]\ndependencies = ['X']", "my-lib", "my-lib @ https://files.example/a.whl", true),
     ] {
         assert_eq!(is_reported(&locks, path, &form.replace('X', before), &form.replace('X', after)), counts, "{after}");
@@ -148,7 +340,7 @@ fn pnpm_s_branch_lock_files_named_registries_and_runtimes_are_read() {
 
 #[test]
 fn a_workspace_s_lock_file_counts_for_a_member_that_has_a_stale_one() {
-    let (workspace, stale) = (pnpm_lock("web", "lib@1.2.1", "") + "# npm:lib@next\n", npm_lock("1.2.0", ""));
+    let (workspace, stale) = (pnpm_lock("web", "lib@1.2.1", "") + "aliases: [npm:lib@next]\n", npm_lock("1.2.0", ""));
     let locks = [("pnpm-lock.yaml", workspace.as_str()), ("web/package-lock.json", &stale)];
     let after = json!({ "dependencies": { "lib": "1.2.1", "alias": "npm:lib@next" } }).to_string();
     assert!(!is_reported(&locks, "web/package.json", "{}", &after));
@@ -180,4 +372,28 @@ fn the_lock_file_of_yarn_6_is_read() {
         repository.write(&[("yarn.lock", &lock(resolution))]);
         assert_eq!(repository.changed(""), [expected]);
     }
+}
+
+#[test]
+fn dynamic_dependencies_count_like_any_others() {
+    let lock = ("requirements.txt", "lib==1.2.0");
+    let dynamic = "[project]\ndynamic = ['dependencies']\n";
+    assert!(is_reported(&[lock], "pyproject.toml", "[project]\ndependencies = ['lib']", dynamic));
+    let manifest = format!("{dynamic}[tool.setuptools.dynamic]\ndependencies = {{ file = ['deps.list'] }}");
+    for (list, expected) in [("# Ours.\nlib>=1\n", &NONE[..]), ("lib\nother\n", &["unread pyproject.toml"])] {
+        let repository = Repository::with(&[lock, ("pyproject.toml", &manifest), ("deps.list", "lib\n")]);
+        repository.write(&[("deps.list", list)]);
+        assert_eq!(repository.changed(""), expected, "{list}");
+    }
+}
+
+#[test]
+fn removing_an_override_counts_while_the_lock_file_records_it() {
+    let pnpm = pnpm_lock(".", "lib@1.2.0", "integrity: a") + "overrides:\n  lib: 1.2.0\n";
+    assert!(is_reported(&[("pnpm-lock.yaml", &pnpm)], "package.json", r#"{"pnpm": {"overrides": {"lib": "1.2.0"}}}"#, "{}"));
+
+    let uv = [("uv.lock", "version = 1\n[manifest]\noverrides = [{ name = 'lib', marker = \"os_name == 'none'\" }]\n")];
+    let overriding = |line: &str| format!("[tool.uv]\noverride-dependencies = [\"{line}\"]");
+    assert!(!is_reported(&uv, "pyproject.toml", "", &overriding("Lib; os_name=='none'")));
+    assert!(is_reported(&uv, "pyproject.toml", &overriding("lib; os_name=='none'"), &overriding("lib")));
 }

@@ -9,7 +9,7 @@ use super::of_locked;
 use crate::Entry;
 use crate::installation::Machines;
 use crate::met::{Met, Parts};
-use crate::npm::other_keys::OtherKeys;
+use crate::other_keys::OtherKeys;
 use crate::syntax::{Lines, check_version, from_json, from_value};
 
 #[derive(Deserialize)]

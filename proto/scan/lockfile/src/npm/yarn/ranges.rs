@@ -6,12 +6,12 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::path::Path;
 
-use nodejs_semver::{Range, Version};
+use nodejs_semver::Range;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 
 use super::{Block, blocks};
-use crate::npm::{is_local, split};
+use crate::npm::{is_in_range, is_local, split};
 use crate::project::{Item, Open};
 use crate::syntax::from_json;
 use crate::{Format, decode};
@@ -63,25 +63,27 @@ pub(crate) fn ignored_entries(lock_file: &Path, open: Open<'_>) -> Vec<Item> {
     let mut ignored = Vec::new();
     for Resolution { request, .. } in resolutions.values().flatten() {
         if !locked.contains(request) && !is_local(split(request).1) {
-            ignored.push((1, format!("the resolution {request} in package.json has no entry")));
+            ignored.push((1, format!("the resolution {request} in package.json has no entry"), String::new()));
         }
     }
     for block in &blocks {
         let Some(version) = block.members().ok().and_then(|mut members| members.remove("version")) else { continue };
         for request in block.requests.iter().filter(|request| is_outside(&version, split(request).1)) {
             if !resolutions.get(split(request).0).is_some_and(|resolutions| graph.always_overrides(resolutions, request)) {
-                ignored.push((block.line, format!("version {version} does not match {request}, and no resolution always overrides that")));
+                let cause = format!("version {version} does not match {request}, and no resolution always overrides that");
+                ignored.push((block.line, cause, format!(", or write the resolution as `**/{}`", split(request).0)));
             }
         }
     }
-    let item = |(line, cause)| Item::unread(lock_file, Some(line), format!("{cause}, so Yarn may install any version: run `yarn install`"));
+    let item = |(line, cause, remedy)| {
+        Item::unread(lock_file, Some(line), format!("{cause}, so Yarn may install any version: run `yarn install`{remedy}"))
+    };
     ignored.into_iter().map(item).collect()
 }
 
 /// Returns whether Yarn may find that `version` does not match `range`. It does not compare a tag, an alias or an address.
 fn is_outside(version: &str, range: &str) -> bool {
-    let is_match = || Range::parse(range).ok().zip(Version::parse(version).ok()).is_some_and(|(range, version)| range.satisfies(&version));
-    !(range.is_empty() || is_address(range) || is_tag(range) || is_match())
+    !(range.is_empty() || is_address(range) || is_tag(range) || is_in_range(version, range) == Some(true))
 }
 
 fn is_address(range: &str) -> bool {

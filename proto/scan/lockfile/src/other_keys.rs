@@ -6,22 +6,31 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use serde::de::{IgnoredAny, MapAccess, Visitor};
-use serde::{Deserialize, Deserializer};
-use serde_json::Value;
+use serde::{Deserialize, Deserializer, Serialize};
+use serde_json::{Value, json};
 
 use crate::Entry;
 
 /// The keys that describe a package, or that lead only to other entries.
-const HARMLESS: [&str; 30] = [
+const HARMLESS: [&str; 51] = [
     "acceptDependencies",
+    "attestation-identities",
     "bundleDependencies",
+    "bundled",
     "bundledDependencies",
     "dependencies",
     "dependenciesMeta",
+    "dependency-groups",
     "deprecated",
+    "description",
+    "dev-dependencies",
     "devDependencies",
+    "develop",
+    "editable",
     "engines",
+    "environment-markers",
     "extraneous",
+    "extras",
     "funding",
     "gitHosted",
     "hasBin",
@@ -33,28 +42,41 @@ const HARMLESS: [&str; 30] = [
     "license",
     "licenses",
     "linkType",
+    "marker",
+    "metadata",
+    "optional-dependencies",
     "optionalDependencies",
+    "optionalPeers",
     "patched",
     "peer",
     "peerDependencies",
     "peerDependenciesMeta",
+    "platform",
     "prepare",
+    "python-versions",
+    "requirements",
+    "requires-python",
     "requiresBuild",
+    "requires_python",
+    "resolution-markers",
+    "summary",
+    "tool",
     "transitivePeerDependencies",
     "uid",
     "workspaces",
 ];
 
 /// The further keys of an entry, with their values.
-#[derive(Default)]
-pub(super) struct OtherKeys(pub(super) BTreeMap<String, Value>);
+#[derive(Clone, Default)]
+pub(crate) struct OtherKeys(pub(crate) BTreeMap<String, Value>);
 
 impl OtherKeys {
-    pub(super) fn of(members: impl IntoIterator<Item = (String, Value)>) -> Self {
-        Self(members.into_iter().filter(|(key, _)| !HARMLESS.contains(&key.as_str())).collect())
+    pub(crate) fn of<'k>(members: impl IntoIterator<Item = (&'k str, impl Serialize)>) -> Self {
+        let unknown = members.into_iter().filter(|(key, _)| !HARMLESS.contains(key));
+        Self(unknown.map(|(key, value)| (key.to_owned(), json!(value))).collect())
     }
 
-    pub(super) fn add_to(&self, entry: &mut Entry) {
+    pub(crate) fn add_to(&self, entry: &mut Entry) {
         for (key, value) in &self.0 {
             entry.installation.unknown_keys.insert(key.clone());
             entry.installation.note(&format!("{key} {value}"));
@@ -62,9 +84,9 @@ impl OtherKeys {
     }
 
     /// Like [`Self::add_to`], for a format in which `bin` decides which files of the package become commands.
-    pub(super) fn add_with_commands(mut self, entry: &mut Entry) {
+    pub(crate) fn add_with_commands(mut self, entry: &mut Entry) {
         let command = |name: &str, file: &Value| format!("{name} {}", file.as_str().unwrap_or_default().trim_start_matches("./"));
-        let commands = match self.0.remove("bin") {
+        let commands = match self.0.remove("bin").or_else(|| self.0.remove("binDir")) {
             Some(Value::Object(all)) => all.iter().map(|(name, file)| command(name, file)).collect(),
             Some(other) => BTreeSet::from([other.to_string()]),
             None => BTreeSet::new(),

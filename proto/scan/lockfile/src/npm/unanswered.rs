@@ -1,0 +1,99 @@
+//! Finds the dependencies of locked packages that their lock file does not answer. Implements `docs/spec/cli.md`, section "Changed files".
+//!
+//! Unless the installation is frozen, npm, pnpm and Yarn complete such a file with the newest matching release.
+
+use std::collections::BTreeSet;
+
+use serde_json::Value;
+
+use super::{is_in_range, is_local, split};
+use crate::syntax::{check_depth, from_json, from_yaml, members};
+
+/// A dependency of a locked package.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Request {
+    /// The name of the dependency.
+    pub name: String,
+    range: String,
+    /// Whether it is a peer dependency, which npm can be told to ignore.
+    pub is_peer: bool,
+}
+
+/// Returns whether [`unanswered`] reads files of this name. The reader of Yarn 1 finds its own unanswered requests.
+pub fn is_searched(file_name: &str) -> bool {
+    ["package-lock.json", "npm-shrinkwrap.json", "pnpm-lock.yaml", "yarn.lock"].contains(&file_name)
+}
+
+/// Returns the requests for which a lock file has no matching entry. A file that cannot be parsed has none.
+pub fn unanswered(file_name: &str, text: &str) -> BTreeSet<Request> {
+    let documents = || from_yaml::<Value>(text).unwrap_or_default();
+    match file_name {
+        "pnpm-lock.yaml" => documents().iter().flat_map(of_pnpm).collect(),
+        "yarn.lock" if text.contains("__metadata") => documents().iter().flat_map(of_yarn).collect(),
+        "yarn.lock" => BTreeSet::new(),
+        _ => of_npm(&npm_document(text)),
+    }
+}
+
+/// Returns the entry of npm's lock file that Node.js finds for `name` from the directory `member`.
+pub(crate) fn installed_for<'l>(member: &str, name: &str, lock: &'l Value) -> Option<&'l Value> {
+    lock.get("packages").map_or_else(|| lock["dependencies"].get(name), |packages| found_from(member, name, packages))
+}
+
+pub(crate) fn npm_document(text: &str) -> Value {
+    check_depth(text).and_then(|()| from_json(text)).unwrap_or_default()
+}
+
+/// Returns the entry that Node.js finds for `name` from `directory`.
+fn found_from<'p>(directory: &str, name: &str, packages: &'p Value) -> Option<&'p Value> {
+    let mut ends = [directory.len()].into_iter().chain(directory.rmatch_indices('/').map(|(at, _)| at)).chain([0]);
+    ends.find_map(|end| packages.get(format!("{}/node_modules/{name}", &directory[..end]).trim_start_matches('/')))
+}
+
+fn of_npm(lock: &Value) -> BTreeSet<Request> {
+    let packages = &lock["packages"];
+    let mut found = BTreeSet::new();
+    // The project's own packages are left out, because npm reads their manifests. So are the copies inside another package's archive.
+    for (path, entry) in members(packages).filter(|(path, entry)| path.contains("node_modules/") && entry["inBundle"] != true) {
+        for request in ["dependencies", "optionalDependencies", "peerDependencies"].into_iter().flat_map(|table| requests(entry, table)) {
+            let range = request.range.strip_prefix("npm:").map_or(request.range.as_str(), |alias| split(alias).1);
+            let is_answered = match found_from(path, &request.name, packages) {
+                Some(answer) => answer["version"].as_str().and_then(|version| is_in_range(version, range)) != Some(false),
+                None if request.is_peer => entry["peerDependenciesMeta"][&request.name]["optional"] == true,
+                None => entry["bundleDependencies"].as_array().is_some_and(|names| names.iter().any(|name| *name == request.name)),
+            };
+            found.extend((!is_answered).then_some(request));
+        }
+    }
+    found
+}
+
+fn of_pnpm(lock: &Value) -> Vec<Request> {
+    let entries = lock.get("snapshots").unwrap_or(&lock["packages"]);
+    let is_answered = |Request { name, range, .. }: &Request| {
+        let keys = [format!("{name}@{range}"), format!("/{name}@{range}"), format!("/{name}/{range}"), range.clone()];
+        is_local(range) || keys.iter().any(|key| entries.get(key).is_some())
+    };
+    let all = members(entries).flat_map(|(_, entry)| requests(entry, "dependencies").chain(requests(entry, "optionalDependencies")));
+    all.filter(|request| !is_answered(request)).collect()
+}
+
+fn of_yarn(lock: &Value) -> Vec<Request> {
+    let keys: BTreeSet<_> = members(lock).flat_map(|(key, _)| key.split(", ")).collect();
+    let is_answered = |Request { name, range, .. }: &Request| {
+        // Yarn rewrites a request with any other protocol before it makes a key of it.
+        let is_of_registry = range.starts_with("npm:") || !range.contains([':', '/']);
+        !is_of_registry || [format!("{name}@{range}"), format!("{name}@npm:{range}")].iter().any(|key| keys.contains(key.as_str()))
+    };
+    members(lock).flat_map(|(_, entry)| requests(entry, "dependencies")).filter(|request| !is_answered(request)).collect()
+}
+
+fn requests<'e>(entry: &'e Value, table: &'e str) -> impl Iterator<Item = Request> + 'e {
+    // YAML reads a range such as `1` as a number.
+    let text = |range: &Value| range.as_str().map_or_else(|| range.to_string(), str::to_owned);
+    members(&entry[table]).map(move |(name, range)| Request {
+        name: name.clone(),
+        range: text(range),
+        is_peer: table == "peerDependencies",
+    })
+}

@@ -1,0 +1,183 @@
+//! Finds what the manifests of a project declare and its lock files lack, in the working tree or at a revision.
+
+use std::cell::OnceCell;
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+use std::path::{Path, PathBuf};
+
+use quorate_lockfile::declared::{Declared, Locked, Manifest, OwnPackages, Place};
+use quorate_lockfile::decode;
+use quorate_proto::PackageType;
+
+use crate::exclusion::matcher;
+use crate::locks::project_of;
+use crate::manifest::mentions;
+use crate::names::{self, Family, Kind, kind};
+use crate::search::Found;
+use crate::{File, Origin};
+
+/// Opens a file that the given dependency file leads to.
+type Opener<'a> = &'a dyn Fn(&File, &Path) -> io::Result<Vec<u8>>;
+
+/// One state of a project's manifests and lock files.
+pub(crate) struct Coverage<'a> {
+    open: Opener<'a>,
+    manifests: BTreeMap<&'a Path, Manifest>,
+    /// What the files declare from which a manifest takes its dependencies.
+    included: BTreeMap<&'a Path, Vec<Declared>>,
+    locks: Vec<Lock<'a>>,
+    own: BTreeMap<Family, OwnPackages>,
+}
+
+/// A lock file, which is parsed when it is first needed.
+struct Lock<'a> {
+    file: &'a File,
+    family: Family,
+    contents: OnceCell<Locked>,
+}
+
+impl<'a> Coverage<'a> {
+    pub(crate) fn of(found: &'a Found, open: Opener<'a>) -> Self {
+        let parsed = |file: &'a File| Some((file.path.as_path(), parse(&file.path, &open(file, &file.path).ok()?)?));
+        let manifests: BTreeMap<_, _> = found.compared.iter().chain(&found.excluded_manifests).filter_map(parsed).collect();
+        let mut own = BTreeMap::<_, OwnPackages>::new();
+        for manifest in found.compared.iter().filter_map(|file| manifests.get(file.path.as_path())) {
+            own.entry(family_of(manifest)).or_default().add(manifest);
+        }
+        let has = |path: &Path| found.files.iter().any(|file| file.path == path);
+        let is_ignored_by_npm = |path: &Path| path.ends_with("package-lock.json") && has(&path.with_file_name("npm-shrinkwrap.json"));
+        let lock = |file: &'a File| match kind(&file.path)? {
+            Kind::Lock(Some(family)) if file.origin == Origin::Found && !is_ignored_by_npm(&file.path) => {
+                Some(Lock { file, family, contents: OnceCell::new() })
+            }
+            _ => None,
+        };
+        let included = |file: &'a File| {
+            let paths = requirement_files(&file.path, manifests.get(file.path.as_path())?);
+            let texts: Vec<_> = paths.iter().filter_map(|path| decode(&open(file, path).ok()?)).collect();
+            let lines = texts.iter().flat_map(|text| text.lines()).map(|line| line.split('#').next().unwrap_or_default().trim());
+            Some((file.path.as_path(), lines.filter(|line| !line.is_empty()).flat_map(Declared::of_requirement).collect()))
+        };
+        let included = found.compared.iter().chain(&found.excluded_manifests).filter_map(included).collect();
+        Self { open, manifests, included, locks: found.files.iter().filter_map(lock).collect(), own }
+    }
+
+    /// Returns the ecosystem of a manifest, and the directory of its nearest lock file.
+    pub(crate) fn project_of<'p>(&self, path: &'p Path) -> Option<(PackageType, &'p Path)> {
+        let manifest = self.manifests.get(path)?;
+        let has_lock = |directory: &&Path| self.locks_of(manifest).any(|lock| project_of(&lock.file.path) == *directory);
+        Some((manifest.kind(), path.ancestors().find(has_lock)?))
+    }
+
+    /// Returns what is missing to install the manifest at `path`, each with the manifest that declares it.
+    ///
+    /// The members of its workspace and its local dependencies count too, even if they are excluded from the scan.
+    pub(crate) fn missing(&self, path: &Path) -> BTreeSet<(&'a Path, Declared)> {
+        let mut missing = BTreeSet::new();
+        let (Some((&path, manifest)), Some((kind, nearest))) = (self.manifests.get_key_value(path), self.project_of(path)) else {
+            return missing;
+        };
+        let contents = |lock: &'_ Lock<'a>| self.contents(lock, kind);
+        let mut locks: Vec<_> = self.locks_of(manifest).filter(|lock| path.starts_with(project_of(&lock.file.path))).collect();
+        // A lock file further up counts if it names the manifest's directory.
+        locks.retain(|lock| {
+            project_of(&lock.file.path) == nearest
+                || lock.member(path).is_some_and(|it| mentions(lock.contents.get_or_init(|| contents(lock)).text(), &it))
+        });
+        let none = OwnPackages::default();
+        let own = self.own.get(&family_of(manifest)).unwrap_or(&none);
+        for member in self.installed_with(path).into_iter().filter(|member| member.starts_with(nearest)) {
+            let place_in = |lock: &Lock<'_>| {
+                let beside = self.manifests.iter().filter(|(path, _)| path.parent() == Some(project_of(&lock.file.path)));
+                Some(Place {
+                    member: lock.member(member)?,
+                    manifest: &self.manifests[member],
+                    roots: beside.map(|(_, root)| root).collect(),
+                    own,
+                })
+            };
+            let places: Vec<_> =
+                locks.iter().filter_map(|lock| Some((lock.contents.get_or_init(|| contents(lock)), place_in(lock)?))).collect();
+            let is_covered = |declared: &Declared| places.iter().any(|(locked, place)| locked.covers(declared, place));
+            let declared = self.manifests[member].declared().into_iter().chain(self.included[member].iter().cloned());
+            missing.extend(declared.filter(|declared| !is_covered(declared)).map(|declared| (member, declared)));
+            if member == path && path.parent() == Some(nearest) && matches!(names::kind(path), Some(Kind::Manifest(_))) {
+                let removed = places.iter().flat_map(|(locked, place)| locked.removed_overrides(&place.roots));
+                missing.extend(removed.map(|declared| (member, declared)));
+            }
+        }
+        missing
+    }
+
+    /// Returns `path` and the manifests that it leads to, also through others.
+    fn installed_with(&self, path: &'a Path) -> BTreeSet<&'a Path> {
+        let mut reached = BTreeSet::from([path]);
+        let mut left = vec![path];
+        while let Some(path) = left.pop() {
+            let manifest = &self.manifests[path];
+            let directory = path.parent().unwrap_or(path);
+            let patterns: Vec<_> = manifest.local_patterns().into_iter().map(anchored).collect();
+            let Some(patterns) = matcher(Path::new(""), &patterns).ok().filter(|patterns| !patterns.is_empty()) else { continue };
+            for (&other, its) in &self.manifests {
+                let inner = other.strip_prefix(directory).ok().and_then(Path::parent);
+                if its.kind() == manifest.kind()
+                    && inner.is_some_and(|inner| patterns.matched(inner, true).is_ignore())
+                    && reached.insert(other)
+                {
+                    left.push(other);
+                }
+            }
+        }
+        reached
+    }
+
+    fn locks_of(&self, manifest: &Manifest) -> impl Iterator<Item = &Lock<'a>> {
+        let family = family_of(manifest);
+        self.locks.iter().filter(move |lock| lock.family == family)
+    }
+
+    fn contents(&self, Lock { file, .. }: &Lock<'_>, kind: PackageType) -> Locked {
+        let open = |path: &Path| (self.open)(file, path);
+        let text = open(&file.path).ok().and_then(|bytes| decode(&bytes)).unwrap_or_default();
+        let entries = file.items_from(&open).ok().map(|items| items.into_iter().map(|item| item.entry).collect());
+        Locked::new(kind, &file.path.file_name().unwrap_or_default().to_string_lossy(), &text, entries)
+    }
+}
+
+impl Lock<'_> {
+    /// Returns the directory of a manifest, relative to the project of this lock file.
+    fn member(&self, manifest: &Path) -> Option<String> {
+        Some(manifest.parent()?.strip_prefix(project_of(&self.file.path)).ok()?.to_string_lossy().replace('\\', "/"))
+    }
+}
+
+pub(crate) fn parse(path: &Path, bytes: &[u8]) -> Option<Manifest> {
+    Manifest::parse(&path.file_name()?.to_string_lossy(), &decode(bytes)?)
+}
+
+/// Returns the paths of the files from which the manifest at `path` takes its dependencies.
+pub(crate) fn requirement_files(path: &Path, manifest: &Manifest) -> Vec<PathBuf> {
+    manifest.requirement_files().into_iter().map(|name| path.with_file_name(name)).collect()
+}
+
+const fn family_of(manifest: &Manifest) -> Family {
+    match manifest.kind() {
+        PackageType::Npm => Family::Npm,
+        PackageType::Cargo => Family::Cargo,
+        _ => Family::Python,
+    }
+}
+
+/// Converts a pattern such as `./packages/*` or `!packages/old` into a line of a `.gitignore` file that matches the same directories.
+fn anchored(pattern: &str) -> String {
+    let (negation, pattern) = pattern.strip_prefix('!').map_or(("", pattern), |rest| ("!", rest));
+    let mut parts = Vec::new();
+    for part in pattern.split(['/', '\\']) {
+        match part {
+            "" | "." => {}
+            ".." if parts.last().is_some_and(|last| *last != "..") => _ = parts.pop(),
+            _ => parts.push(part),
+        }
+    }
+    format!("{negation}/{}", parts.join("/"))
+}
