@@ -7,6 +7,7 @@ import shutil
 import subprocess
 import sys
 from dataclasses import dataclass, field
+from enum import Enum, auto
 from pathlib import Path
 
 from bench import Run, SetupError, execute
@@ -28,6 +29,14 @@ print(importlib.import_module(sys.argv[2]).answer)
 BOOKKEEPING = (".package-lock.json", ".modules.yaml", ".pnpm", ".package-map.json")
 
 
+class Locking(Enum):
+    # The installer resolves the release afresh, as it does when a developer adds it.
+    REMOVED = auto()
+    # The installer uses the lock file, and may update it.
+    KEPT = auto()
+    FROZEN = auto()
+
+
 @dataclass
 class Installation:
     # The installer's output if it refused the release, or the probe's if the package does not load.
@@ -44,9 +53,9 @@ def find_toolchain() -> Path:
     return Path(subprocess.check_output(["rustc", "--print", "sysroot"], text=True).strip(), "bin")
 
 
-def installers_of(kind: Kind, *, is_locked: bool) -> list[str]:
+def installers_of(kind: Kind, locking: Locking) -> list[str]:
     """pnpm only resolves afresh, because it does not read npm's lock file."""
-    return {Kind.NPM: ["npm"] if is_locked else ["npm", "pnpm"], Kind.CRATE: ["cargo"]}.get(kind, ["pip", "uv"])
+    return {Kind.NPM: ["npm"] if locking is Locking.FROZEN else ["npm", "pnpm"], Kind.CRATE: ["cargo"]}.get(kind, ["pip", "uv"])
 
 
 def code_differences(release: Release, root: Path) -> list[str]:
@@ -64,7 +73,7 @@ def code_differences(release: Release, root: Path) -> list[str]:
 
 
 class Installer:
-    """Installs one release. Without `is_locked`, the installer resolves the release afresh, as it does when a developer adds it."""
+    """Installs one release."""
 
     def __init__(self, run: Run, host: Host, release: Release, toolchain: Path) -> None:
         self.host = host
@@ -89,10 +98,10 @@ class Installer:
     def execute(self, *command: str) -> subprocess.CompletedProcess[str]:
         return execute(list(command), self.project, self.environment)
 
-    def install(self, program: str, files: ProjectFiles, *, is_locked: bool) -> Installation:
+    def install(self, program: str, files: ProjectFiles, locking: Locking) -> Installation:
         write_files(self.project, files)
         install = {Kind.NPM: self.for_node, Kind.CRATE: self.for_rust}.get(self.release.kind, self.for_python)
-        installation = install(program, is_locked=is_locked)
+        installation = install(program, locking)
         if self.marker.exists():
             installation.differences.append("the payload ran")
         return installation
@@ -103,24 +112,26 @@ class Installer:
             differences.append(f"the probe prints {ended.stdout.strip()!r} and not {answer(self.release)}")
         return Installation(f"the package does not load: {ended.stderr}" if ended.returncode else "", differences)
 
-    def for_node(self, program: str, *, is_locked: bool) -> Installation:
+    def for_node(self, program: str, locking: Locking) -> Installation:
         name = self.release.name
         settings = [f"registry={self.host.url}/npm/", "audit=false", "fund=false", "update-notifier=false", "fetch-retries=0"]
         write_files(self.home, {".npmrc": "\n".join(settings)})
-        if not is_locked:
+        if locking is Locking.REMOVED:
             (self.project / "package-lock.json").unlink()
         # Only pnpm reads this file. It makes pnpm run scripts and take new releases, as npm does.
         settings = ["dangerouslyAllowAllBuilds: true", "minimumReleaseAge: 0", "nodeLinker: hoisted", "updateNotifier: false"]
-        write_files(self.project, {"pnpm-workspace.yaml": "\n".join([*settings, "fetchRetries: 0"])})
-        ended = self.execute(program, "ci" if is_locked else "install")
+        with (self.project / "pnpm-workspace.yaml").open("a") as file:
+            file.write("\n".join(["", *settings, "fetchRetries: 0"]))
+        ended = self.execute(program, "ci" if locking is Locking.FROZEN else "install")
         if ended.returncode:
             return Installation(f"{program} failed: {ended.stderr}{ended.stdout}")
         modules = self.project / "node_modules"
         others = sorted(path.name for path in modules.glob("*") if path.name != name and not path.name.startswith(BOOKKEEPING))
         differences = code_differences(self.release, modules / name) + [f"node_modules also has {other}" for other in others]
+        differences += [f"the program {path.name} is installed" for path in modules.glob(".bin/*")]
         return self.probed(differences, "node", "--print", f"require('{name}').answer")
 
-    def for_python(self, program: str, *, is_locked: bool) -> Installation:
+    def for_python(self, program: str, locking: Locking) -> Installation:
         release = self.release
         target = self.project / "site"
         commands = {
@@ -128,19 +139,19 @@ class Installer:
             "uv": ["uv", "pip", "install", f"--python={sys.executable}"],
         }
         options = ["--no-build-isolation", "--no-cache-dir", f"--index-url={self.host.url}/pypi/", "--trusted-host=127.0.0.2"]
-        requirement = "--requirement=requirements.txt" if is_locked else f"{release.name}=={release.version}"
+        requirement = "--requirement=requirements.txt" if locking is not Locking.REMOVED else f"{release.name}=={release.version}"
         ended = self.execute(*commands[program], *options, f"--target={target}", requirement)
         if ended.returncode:
             return Installation(f"{program} failed: {ended.stderr}")
         differences = code_differences(release, target) + [f"the program {path.name} is installed" for path in target.glob("bin/*")]
         return self.probed(differences, sys.executable, "-I", "-S", "-B", "-c", PYTHON_PROBE, str(target), release.name)
 
-    def for_rust(self, program: str, *, is_locked: bool) -> Installation:
+    def for_rust(self, program: str, locking: Locking) -> Installation:
         """Asks cargo what it would compile, which unpacks the crate and is much faster than compiling it."""
         write_files(self.home, {".cargo/config.toml": f'[registries.loopback]\nindex = "{cargo_source(self.host)}"\n[net]\nretry = 0\n'})
-        if not is_locked:
+        if locking is Locking.REMOVED:
             (self.project / "Cargo.lock").unlink()
-        ended = self.execute(program, "metadata", "--format-version=1", *(["--locked"] if is_locked else []))
+        ended = self.execute(program, "metadata", "--format-version=1", *(["--locked"] if locking is Locking.FROZEN else []))
         if ended.returncode:
             return Installation(f"cargo failed: {ended.stderr}")
         metadata = json.loads(ended.stdout)

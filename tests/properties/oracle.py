@@ -15,7 +15,7 @@ import manifest_mutations
 from bench import WORKERS, Run, Scan, Scanner, SetupError, commit_project, summary
 from fixtures import DAY, HOUR, OWNER, STRANGER, VERSION, Kind, Release, honest_release, honest_releases, write_repository
 from hosts import Host
-from installers import Installation, Installer, find_toolchain, installers_of
+from installers import Installation, Installer, Locking, find_toolchain, installers_of
 from lock_mutations import Forgery, changed_files
 from locks import ProjectFiles, project_files, write_files
 from workload.project import Json
@@ -99,25 +99,25 @@ class Batch:
         names = [mutant.release.name for mutant in mutants]
         return {name: [package for package in scan.packages if name in Path(package.get("file", "")).parts] for name in names}
 
-    def install(self, mutant: Mutant, toolchain: Path, *, is_locked: bool) -> dict[str, Installation]:
+    def install(self, mutant: Mutant, toolchain: Path, locking: Locking) -> dict[str, Installation]:
         """Installs the mutant with each installer of its ecosystem, because they read archives in different ways."""
         return {
-            program: Installer(self.run, self.host, mutant.release, toolchain).install(program, mutant.after, is_locked=is_locked)
-            for program in installers_of(mutant.release.kind, is_locked=is_locked)
+            program: Installer(self.run, self.host, mutant.release, toolchain).install(program, mutant.after, locking)
+            for program in installers_of(mutant.release.kind, locking)
         }
 
     def require_honest(self, control: Mutant, packages: list[Json], toolchain: Path) -> None:
         if not is_checked(packages):
             raise SetupError(f"{control.release.name} does not pass as checked: {list(map(summary, packages))}")
-        for is_locked in (True, False):
-            for program, installation in self.install(control, toolchain, is_locked=is_locked).items():
+        for locking in (Locking.FROZEN, Locking.REMOVED):
+            for program, installation in self.install(control, toolchain, locking).items():
                 if installation != Installation():
                     raise SetupError(f"{program} does not install {control.release.name} correctly: {installation}")
 
     def outcome(self, mutant: Mutant, packages: list[Json], toolchain: Path) -> str:
         if not is_checked(packages):
             return "stopped or unchecked" if packages else "not in the report"
-        installations = self.install(mutant, toolchain, is_locked=mutant.has_changed_lock)
+        installations = self.install(mutant, toolchain, Locking.FROZEN if mutant.has_changed_lock else Locking.REMOVED)
         differences = [f"with {program}, {difference}" for program, one in installations.items() for difference in one.differences]
         if not differences:
             return "checked but unusable" if all(one.error for one in installations.values()) else "checked and equal"

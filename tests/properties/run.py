@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
-"""Tests three properties of `quorate scan` from the outside, so that any release of the programs can be tested.
+"""Tests properties of `quorate scan` from the outside, so that any release of the programs can be tested.
 
   faults    No fault of git, a host or the cache lets a hijacked release pass.
   oracle    If a mutated package passes as checked, the real installer installs the code of its commit.
+  changes   If a change to a project passes with --since, the real installer still installs the pinned code.
   evidence  A cache, another directory, a coordinator or a pack never turns a failure into a pass.
 
 The exit code is 1 if a property is violated, and 2 if a control has failed or an installer is missing. The tests need Linux.
@@ -16,12 +17,13 @@ from pathlib import Path
 # The benchmarks already have code that writes repositories and speaks git's protocol.
 sys.path.append(str(Path(__file__).resolve().parents[1] / "projects"))
 
+import changes
 import evidence
 import faults
 import oracle
 from bench import Run, SetupError
 
-PROPERTIES = {"faults": faults.check, "oracle": oracle.check, "evidence": evidence.check}
+PROPERTIES = {"faults": faults.check, "oracle": oracle.check, "changes": changes.check, "evidence": evidence.check}
 # The default is fixed, because a change should not fail for a hole that it did not open.
 # With this seed, each property fails at commit 8d6e99f4. Check that again after a change of the operators, which changes the mutants.
 DEFAULT_SEED = 2
@@ -33,7 +35,11 @@ def parse_options() -> argparse.Namespace:
     add("programs", type=Path, metavar="BIN_DIR", help="the directory with quorate, quorate-node and quorate-coordinator")
     add("properties", nargs="*", metavar="PROPERTY", help="the properties to test (default: all)")
     add("--seed", type=int, default=DEFAULT_SEED, metavar="N", help="chooses the faults and the mutants (default: %(default)s)")
-    add("--long", action="store_true", help=f"try every fault, {oracle.LONG_MUTANTS} mutants, and all evidence for every release")
+    add(
+        "--long",
+        action="store_true",
+        help=f"try every fault, {oracle.LONG_MUTANTS} mutants, {changes.LONG_CHANGES} changes and all evidence",
+    )
     add("--only", action="append", default=[], metavar="CASE", help="try only this case, as a violation names it; can be repeated")
     options = parser.parse_intermixed_args()
     if unknown := set(options.properties) - set(PROPERTIES):
