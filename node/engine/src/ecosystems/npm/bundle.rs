@@ -1,5 +1,6 @@
 //! Rebuilds the generated files of a GitHub Action with the npm builder. See `docs/spec/build-action.md`.
 
+mod bun;
 pub(crate) mod outputs;
 mod project;
 mod shared;
@@ -19,11 +20,12 @@ use semver::Version;
 use serde_json::json;
 
 use super::fetch::{self, Peers};
-use super::plan::installer;
+use super::plan::installer::{self, Manager};
 use super::plan::{Install, inside};
 use super::proxy::{Scope, TimeMachine, Withheld};
 use super::rebuild::Build;
 use super::rebuild::bench::Bench;
+use super::source::lock::{Choices, Pins};
 use super::source::{LOCK_BYTES_MAX, Project};
 use super::{Npm, variables_of_commit};
 use crate::build_dir::{BuildDir, BuildError, Failure};
@@ -31,6 +33,7 @@ use crate::ecosystem::{Described, ToolchainUse, object, tools_in_words};
 use crate::fetch::Inputs;
 use crate::proxy::describe;
 use crate::rebuild::blocking;
+use bun::BunProject;
 use outputs::{RebuiltOutput, is_javascript};
 use project::BundleProject;
 use shared::BuildKey;
@@ -66,6 +69,28 @@ pub(crate) struct Bundle {
     pub(crate) outputs: BTreeMap<String, RebuiltOutput>,
     /// Whether the build had the whole source and every locked dependency.
     pub(crate) is_complete: bool,
+}
+
+/// The program that installs the locked versions.
+enum Installer {
+    /// npm, yarn or pnpm, with the text of the lock file.
+    OfNode(Box<Install>, String),
+    Bun(BunProject),
+}
+
+impl Installer {
+    /// Returns yarn or pnpm, if one of them installs.
+    fn manager(&self) -> Option<&Manager> {
+        match self {
+            Self::OfNode(install, _) => install.manager.as_ref(),
+            Self::Bun(_) => None,
+        }
+    }
+
+    fn lock_text(&self) -> &str {
+        let (Self::OfNode(_, lock_text) | Self::Bun(BunProject { lock_text, .. })) = self;
+        lock_text
+    }
 }
 
 impl BundleRequest<'_> {
@@ -125,17 +150,25 @@ impl Npm {
         let root = build_dir.source();
         lay_out(&root, request).await?;
         let BundleProject { folder, project, scripts, node } = project::find(&root, request.directory, request.generated)?;
-        let (install, lock_text) = self.locked_install(&root, &project, request.candidate.time)?;
-        let mut assists: Vec<Assist> = install.manager.iter().filter_map(|manager| installer::guess(&project, manager)).collect();
-        let mut bench = self.bench_of_major(node, install.manager.clone(), &mut assists).await?;
+        let installer = self.installer(&root, &folder, &project, request.candidate.time)?;
+        let mut assists: Vec<Assist> = installer.manager().and_then(|manager| installer::guess(&project, manager)).into_iter().collect();
+        let mut bench = self.bench_of_major(node, installer.manager().cloned(), &mut assists).await?;
         bench.variables.extend(variables_of_commit(request.candidate));
         bench.variables.extend(fetch::shell_variables(&scripts.checkers));
         fetch::lay_out_programs(build_dir, &bench.build, &scripts.skipped, &scripts.checkers)?;
+        if let Installer::Bun(bun) = &installer {
+            bench.build.tools.push(bun.lay_out(build_dir, &self.tool_source().await?, request.candidate.time, &mut assists).await?);
+        }
         build_dir.hand_over()?;
 
-        let peers = if lock_text.contains("\"peer\": true") { Peers::Locked } else { Peers::Ignored };
-        let registry = self.locked_registry(&install).await?;
-        let inputs = fetch::install_with(build_dir, &bench, &install, registry, peers).await?;
+        let inputs = match &installer {
+            Installer::OfNode(install, lock_text) => {
+                let peers = if lock_text.contains("\"peer\": true") { Peers::Locked } else { Peers::Ignored };
+                let registry = self.locked_registry(install.pins.clone()).await?;
+                fetch::install_with(build_dir, &bench, install, registry, peers).await?
+            }
+            Installer::Bun(bun) => bun.install(build_dir, &bench, self.locked_registry(bun.pins()).await?).await?,
+        };
 
         let mut build = Build::new(build_dir, &bench);
         let mut ran = Vec::new();
@@ -143,12 +176,12 @@ impl Npm {
             if place >= scripts.first.len() && !request.lacks_a_file(&root) {
                 break;
             }
-            build.script(install.manager.is_some(), &inside(&folder), script).await?;
+            build.script(installer.manager().is_some(), &inside(&folder), script).await?;
             ran.push(script.as_str());
         }
         let (violations, left_out) = build.into_notes();
         let lacks_source = request.candidate.lacks.iter().any(|lack| !matches!(lack, Lack::Content(_)));
-        let is_complete = left_out.is_empty() && !lacks_source && !GIT_DEPENDENCIES.iter().any(|text| lock_text.contains(text));
+        let is_complete = left_out.is_empty() && !lacks_source && !GIT_DEPENDENCIES.iter().any(|text| installer.lock_text().contains(text));
         assists.extend(left_out);
 
         let paths = request.read();
@@ -158,27 +191,31 @@ impl Npm {
         Ok(Bundle { folder, scripts: scripts.first, described, inputs, assists, violations, outputs, is_complete })
     }
 
-    /// Plans an installation of exactly the locked versions. Also returns the text of the lock file.
-    fn locked_install(&self, root: &Path, project: &Project, date: Option<i64>) -> Result<(Install, String), BuildError> {
+    /// Plans an installation of exactly the locked versions.
+    fn installer(&self, root: &Path, folder: &Path, project: &Project, date: Option<i64>) -> Result<Installer, BuildError> {
         let refuse = |reason: &str| Failure::found(Phase::Plan, reason);
-        let lock = project.lock.as_ref().ok_or_else(|| refuse("the commit has no lock file, so the bundled versions are unknown"))?;
+        let bun = BunProject::find(root, folder, project)?;
         let manager = installer::own(project, date);
-        if let Some(manager) = manager.as_ref().filter(|_| self.context.toolchains == ToolchainUse::Machine) {
-            return Err(refuse(&format!("the lock file needs {}, and only this machine's node and npm are allowed", manager.name())).into());
+        let needed = bun.as_ref().map(|_| "bun").or(manager.as_ref().map(Manager::name));
+        if let Some(needed) = needed.filter(|_| self.context.toolchains == ToolchainUse::Machine) {
+            return Err(refuse(&format!("the lock file needs {needed}, and only this machine's node and npm are allowed")).into());
         }
+        if let Some(bun) = bun {
+            return Ok(Installer::Bun(bun));
+        }
+        let lock = project.lock.as_ref().ok_or_else(|| refuse("the commit has no lock file, so the bundled versions are unknown"))?;
         let bytes = tree::read(root, project.root.join(lock.kind.file()), LOCK_BYTES_MAX)?.unwrap_or_default();
-        Ok((Install::of_lock(&project.root, lock, manager), String::from_utf8_lossy(&bytes).into_owned()))
+        Ok(Installer::OfNode(Box::new(Install::of_lock(&project.root, lock, manager)), String::from_utf8_lossy(&bytes).into_owned()))
     }
 
     /// Returns a view of the registry that has the locked versions at any date, because the publisher sets the date of a commit.
-    async fn locked_registry(&self, install: &Install) -> Result<TimeMachine, BuildError> {
+    async fn locked_registry(&self, pins: Pins) -> Result<TimeMachine, BuildError> {
         let registry = self.default_registry().await?;
         // An action is not published to the registry, so there is no release of its own to withhold.
         let name = "action".parse().expect("a word is a valid package name");
         let withheld = Withheld { name, version: Version::new(u64::MAX, 0, 0), digest: Digest::of(b""), others: Vec::new() };
         let cache = self.context.cache.clone();
-        let pins = install.pins.clone();
-        Ok(TimeMachine { registry, cutoff: None, pins, choices: install.choices.clone(), scope: Scope::Pinned, withheld, cache })
+        Ok(TimeMachine { registry, cutoff: None, pins, choices: Choices::new(), scope: Scope::Pinned, withheld, cache })
     }
 }
 

@@ -104,7 +104,7 @@ impl Npm {
         Ok(Registry::new(self.context.http.clone(), base))
     }
 
-    async fn tool_source(&self) -> Result<Source, BuildError> {
+    pub(super) async fn tool_source(&self) -> Result<Source, BuildError> {
         Ok(Source { registry: self.default_registry().await?, cache: self.context.cache.clone() })
     }
 
@@ -221,7 +221,7 @@ fn equipment(node: &Toolchain, npm: &Toolchain) -> io::Result<Equipment> {
     Ok(Equipment { node: node_program?, npm: npm_script?, folders, tools: vec![tool(node), tool(npm)] })
 }
 
-fn classify(got: Result<Toolchain, ToolchainError>) -> Result<Toolchain, BuildError> {
+pub(super) fn classify<T>(got: Result<T, ToolchainError>) -> Result<T, BuildError> {
     got.map_err(|error| match error {
         ToolchainError::Registry(error) if error.is_temporary() => BuildError::Registry(crate::proxy::describe(&error)),
         ToolchainError::NotOffered(_) => BuildError::Registry(error.to_string()),

@@ -149,7 +149,7 @@ pub(super) async fn install_with(
 ) -> Result<Inputs, BuildError> {
     let own = bench.other.as_ref().filter(|_| install.manager.is_some());
     if let Some(own) = own {
-        write_program(&build_dir.tools().join("bin").join(own.manager.name()), &own::wrapper(own))?;
+        write_program(&build_dir.tools().join("bin").join(own.manager.name()), &own::wrapper(&own.command))?;
     }
     let proxy = Proxy::start(|recorder| machine.routes(recorder))?;
     let mut lacking = Vec::new();

@@ -11,11 +11,12 @@ use quorate_inspect::tarball::UnpackError;
 use quorate_proto::result::Tool;
 use quorate_registries::cache::{Cache, Currency};
 use quorate_registries::npm::PackageName;
-use quorate_registries::npm::packument;
+use quorate_registries::npm::packument::{self, Packument};
 use quorate_registries::npm::registry::Registry;
 use quorate_registries::{Download, RegistryError};
 use semver::Version;
 use tokio::task::spawn_blocking;
+use url::Url;
 
 use crate::toolchain::{How, Kind, Provenance, Toolchain, ToolchainCache};
 
@@ -67,22 +68,33 @@ impl Source {
             return Ok(cached);
         }
         let name = package(kind, wanted);
-        let packument = self.registry.packument(&name, Currency::Within(VERSIONS_AGE_MAX)).await.map_err(|error| match error {
-            RegistryError::NotFound { .. } => ToolchainError::NotOffered(name.to_string()),
-            error => error.into(),
-        })?;
+        let packument = self.versions(&name).await?;
         let known = packument.versions.keys().filter_map(|text| packument::version(text));
         let version = nearest(known, wanted).ok_or_else(|| ToolchainError::None { kind, wanted: wanted.clone() })?;
         if let Some(cached) = self.cached(kind, &version).await? {
             return Ok(cached);
         }
-        let entry = &packument.versions[&version.to_string()];
         let none = || ToolchainError::None { kind, wanted: wanted.clone() };
-        let url = packument.tarball(entry).ok_or_else(none)?;
-        let download = self.registry.download(&url, &entry.integrity(), TARBALL_BYTES_MAX, &self.cache).await?;
+        let (url, download) = self.download(&packument, &version).await?.ok_or_else(none)?;
         let uri = name.purl(&version.to_string()).map_or_else(|| url.to_string(), |purl| purl.to_string());
         let toolchains = ToolchainCache::new(&self.cache);
         spawn_blocking(move || unpacked(&toolchains, kind, &version, &download, uri)).await.map_err(io::Error::other)?
+    }
+
+    /// Returns the registry's document about the package of a tool.
+    pub(super) async fn versions(&self, name: &PackageName) -> Result<Packument, ToolchainError> {
+        self.registry.packument(name, Currency::Within(VERSIONS_AGE_MAX)).await.map_err(|error| match error {
+            RegistryError::NotFound { .. } => ToolchainError::NotOffered(name.to_string()),
+            error => error.into(),
+        })
+    }
+
+    /// Downloads a version of a tool. Returns `None` if the document has no tarball for it.
+    pub(super) async fn download(&self, packument: &Packument, version: &Version) -> Result<Option<(Url, Download)>, ToolchainError> {
+        let Some(entry) = packument.versions.get(&version.to_string()) else { return Ok(None) };
+        let Some(url) = packument.tarball(entry) else { return Ok(None) };
+        let download = self.registry.download(&url, &entry.integrity(), TARBALL_BYTES_MAX, &self.cache).await?;
+        Ok(Some((url, download)))
     }
 
     async fn cached(&self, kind: Kind, version: &Version) -> io::Result<Option<Toolchain>> {
@@ -154,7 +166,7 @@ fn package(kind: Kind, version: &Version) -> PackageName {
 }
 
 /// The wanted version, else the next older one with the same major number, else the next newer one.
-fn nearest(known: impl Iterator<Item = Version>, wanted: &Version) -> Option<Version> {
+pub(super) fn nearest(known: impl Iterator<Item = Version>, wanted: &Version) -> Option<Version> {
     let mut of_major: Vec<_> = known.filter(|version| version.major == wanted.major && version.pre.is_empty()).collect();
     of_major.sort();
     let older = of_major.iter().rev().find(|version| *version <= wanted);

@@ -15,6 +15,7 @@ use quorate_proto::action::BUILD_TYPE;
 use quorate_proto::order::way::BuildOverrides;
 use quorate_proto::provenance::ResourceDescriptor;
 use quorate_proto::result::{NotAttemptedReason, Outcome};
+use quorate_proto::track_record::DepartureKind;
 use quorate_rules::contents::file_kinds::file_name;
 use quorate_rules::judge::case::{Case, Signals, Weighing};
 use quorate_rules::judge::{Need, Ruling};
@@ -145,7 +146,7 @@ impl Engine {
 /// Says why no build can verify a release that has unchecked code. Returns `None` if a build can, or if none is needed.
 fn obstacle_to_build(release: &ActionRelease, case: &Case) -> Option<String> {
     if case.track == Signals::Downgraded {
-        return Some("the version tag has moved, so its commit is not built".to_owned());
+        return Some("its version tag has moved or its commit is on no branch, so it is not built".to_owned());
     }
     release.code.doubts.first().map(|doubt| format!("no rebuild can verify {}: {}", doubt.path, doubt.reason))
 }
@@ -247,7 +248,13 @@ impl ActionRoute<'_> {
         trial.take(bundle.inputs.clone());
         trial.assists.extend(bundle.assists.iter().cloned());
         trial.violations.extend(bundle.violations.iter().cloned());
-        self.keep(with_outcome(trial, &self.subject, comparison.outcome(&self.release)), record);
+        let outcome = comparison.outcome(&self.release);
+        if let (Outcome::Identical { .. } | Outcome::Equivalent { .. }, Some(signals)) = (&outcome, &mut self.draft.track_record) {
+            // The sources explain a bundle that matches its rebuild.
+            signals.departures.retain(|signal| signal.kind != DepartureKind::NewWords);
+            self.case.track = Signals::of(Some(signals));
+        }
+        self.keep(with_outcome(trial, &self.subject, outcome), record);
         self.rebuilt = Some(rebuilt);
         Ok(())
     }

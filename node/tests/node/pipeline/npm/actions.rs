@@ -9,9 +9,11 @@ use quorate_proto::feed::FeedPosition;
 use quorate_proto::result::Outcome;
 use quorate_proto::verified::VerifiedStatement;
 use quorate_proto::{Digest, SecretKey, Timestamp};
+use quorate_registries::npm::default_registry;
 use quorate_tests::actions::{ActionHost, ActionRepository, PAYLOAD};
 use serde_json::json;
 
+use super::publisher::registry_and_beyond;
 use super::{AFTER, Bench, Counted, Listed, helper, registry};
 
 const BUILD: &str = "const fs = require('fs'); fs.mkdirSync('dist', { recursive: true });
@@ -115,6 +117,16 @@ async fn an_honest_bundle_needs_a_build_and_its_provenance_lists_the_locked_pack
     assert_eq!(finding.package.to_string(), "pkg:github/acme/greet@v2.0.0");
     assert!(dependencies(&finding).contains(&"pkg:npm/helper@1.0.0"), "{:?}", dependencies(&finding));
     assert_eq!(finding.account.unwrap().changes, []);
+}
+
+#[tokio::test]
+async fn a_matching_rebuild_explains_a_bundle_that_alone_has_changed() {
+    let project = Project::new().await;
+    project.publish("v2.0.1", &[("src/index.js", SECOND)]);
+    project.publish("v2.1.0", &[("dist/index.js", &bundle(SECOND))]);
+    let signals = |finding: Finding| finding.account.unwrap().track_record.unwrap().departures.len();
+    assert_eq!(signals(project.account("acme/greet@v2.1.0").await), 1);
+    assert_eq!(signals(project.rebuild("acme/greet@v2.1.0").await), 0);
 }
 
 #[tokio::test]
@@ -223,4 +235,23 @@ async fn a_moved_tag_is_not_built() {
     engine.account(&job).await.unwrap();
     project.repository.tag("v2.0.0", &project.repository.fork_commit());
     assert_ends(&engine.rebuild(&job, &Silent).await.unwrap(), "source-unavailable", Conclusion::TooDifferent);
+}
+
+#[tokio::test]
+#[ignore = "foreign: the npm registry"]
+async fn bun_installs_its_lock_file_and_writes_the_bundle() {
+    let Ok(beyond) = default_registry(None).await else { return eprintln!("SKIPPED: this machine has no npm") };
+    let mut project = Project::new().await;
+    let helper = helper("1.0.0", AFTER);
+    let required = json!({ "helper": "^1.0.0" });
+    let manifest = json!({ "packageManager": "bun@1.2.20", "dependencies": required, "scripts": { "build": "bun build.js" } });
+    let packages = json!({ "helper": ["helper@1.0.0", "", {}, helper.integrity] });
+    let lock = json!({ "lockfileVersion": 1, "workspaces": { "": { "dependencies": required } }, "packages": packages });
+    project.bench.config.toolchains = ToolchainUse::Exact;
+    project.bench.config.registries.insert("npm".to_owned(), registry_and_beyond(vec![helper], beyond).await);
+
+    let finding = project.next(&[("package.json", &manifest.to_string()), ("bun.lock", &lock.to_string())]).await;
+    assert_ends(&finding, "identical", Conclusion::NoObjection);
+    assert!(finding.toolchain.iter().any(|tool| tool.name == "bun" && tool.version == "1.2.20"), "{:?}", finding.toolchain);
+    assert!(dependencies(&finding).contains(&"pkg:npm/helper@1.0.0"));
 }

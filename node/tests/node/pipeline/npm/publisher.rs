@@ -159,7 +159,7 @@ async fn a_build_that_needs_a_network_is_not_begun() {
 pub(super) async fn registry_and_beyond(listed: Vec<Listed>, beyond: url::Url) -> String {
     let own = registry(listed, &Counted::default()).await;
     let lead = move |uri: Uri| {
-        let base = if uri.path().starts_with("/demo") { &own } else { beyond.as_str() };
+        let base = if ["/demo", "/helper"].iter().any(|name| uri.path().starts_with(name)) { &own } else { beyond.as_str() };
         let place = Redirect::temporary(&format!("{}{}", base.trim_end_matches('/'), uri.path()));
         async { place }
     };

@@ -89,7 +89,7 @@ pub(super) fn lacking_in(install: &Install, log: &str) -> Option<String> {
 }
 
 /// The script that stands in `PATH` under the manager's name.
-pub(super) fn wrapper(program: &Program) -> String {
-    let quoted: Vec<_> = program.command.iter().map(|word| format!("'{}'", word.replace('\'', r"'\''"))).collect();
+pub(in crate::ecosystems::npm) fn wrapper(command: &[String]) -> String {
+    let quoted: Vec<_> = command.iter().map(|word| format!("'{}'", word.replace('\'', r"'\''"))).collect();
     format!("#!/bin/sh\n{SKIP}exec {} \"$@\"\n", quoted.join(" "))
 }

@@ -90,28 +90,27 @@ pub fn parse(kind: LockKind, bytes: &[u8]) -> Lock {
         LockKind::Pnpm => (pnpm_pins(&text), false),
     };
     let names = pins.iter().filter_map(|pin| pin.installed.clone()).collect();
-    let mut lock = Lock {
-        kind,
-        format: format(&text).unwrap_or_default().to_owned(),
-        pins: Pins::new(),
-        choices: Choices::new(),
-        names,
-        has_workspaces,
-    };
+    let (pins, choices) = valid_pins(pins);
+    Lock { kind, format: format(&text).unwrap_or_default().to_owned(), pins, choices, names, has_workspaces }
+}
+
+/// Returns the versions of the entries that have a valid name and version, and the requirements that lead to them.
+pub(in crate::ecosystems::npm) fn valid_pins(entries: Vec<Pin>) -> (Pins, Choices) {
+    let (mut pins, mut choices) = (Pins::new(), Choices::new());
     let valid = |pin: Pin| Some((pin.name.parse().ok()?, version(pin.version.as_deref()?)?.to_string(), pin));
-    for (name, version, pin) in pins.into_iter().filter_map(valid).take(PINS_MAX) {
+    for (name, version, pin) in entries.into_iter().filter_map(valid).take(PINS_MAX) {
         for (required, range) in &pin.requests {
             // An alias or an address keeps its range.
             let range = range.strip_prefix("npm:").unwrap_or(range);
             if !range.contains(['@', ':', '/']) {
-                lock.choices.insert(format!("{required}@{range}"), version.clone());
+                choices.insert(format!("{required}@{range}"), version.clone());
             }
         }
-        let pinned = lock.pins.entry(name).or_default().entry(version).or_default();
+        let pinned = pins.entry(name).or_default().entry(version).or_default();
         // A version can occur twice, once without a checksum.
         *pinned = pinned.take().or(pin.integrity.filter(|text| (1..=INTEGRITY_BYTES_MAX).contains(&text.len())));
     }
-    lock
+    (pins, choices)
 }
 
 fn format(text: &str) -> Option<&str> {
