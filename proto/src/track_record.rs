@@ -146,6 +146,10 @@ pub enum DepartureKind {
     CodeInVersionFile,
     /// The file was added to its release later, and installers may take it in place of a file with other code.
     LateFile,
+    /// A changed file has code after so much whitespace that reviewers do not see it.
+    HiddenCode,
+    /// The package is new, but its code is in the repository of an established package.
+    SplitPackage,
     /// A kind that a later version has added.
     #[serde(other)]
     Unknown,
@@ -343,6 +347,8 @@ impl DepartureKind {
             Self::UnknownSetting => "its manifest differs from its commit in a setting that is not known to be harmless",
             Self::CodeInVersionFile => "a file that only stated the version now has other code",
             Self::LateFile => "it was uploaded later, and can replace a file of the same release that has other code",
+            Self::HiddenCode => "a long run of whitespace pushes code off the screen",
+            Self::SplitPackage => "it is a new package from the repository of an established one",
             Self::Unknown => "it departs from earlier releases in a way that only a newer Quorate knows",
         }
     }
@@ -360,7 +366,14 @@ impl DepartureKind {
     pub const fn is_weak(self) -> bool {
         matches!(
             self,
-            Self::NewCommitter | Self::Unsigned | Self::OffBranch | Self::NewlyGenerated | Self::LargeHistory | Self::RemovedMember
+            Self::NewCommitter
+                | Self::Unsigned
+                | Self::OffBranch
+                | Self::NewlyGenerated
+                | Self::LargeHistory
+                | Self::RemovedMember
+                | Self::StrayMember
+                | Self::SplitPackage
         )
     }
 

@@ -6,6 +6,7 @@ use quorate_proto::action::ActionName;
 use quorate_proto::provenance::ResourceDescriptor;
 use quorate_proto::{ArtifactId, Digest, SecretKey};
 use quorate_tests::actions::ActionHost;
+use quorate_tests::releases::git;
 use quorate_tests::{Member, identical, policy};
 use serde_json::Value;
 
@@ -214,4 +215,25 @@ fn an_audit_without_memory_holds_a_tag_that_has_moved_since_the_network_saw_it()
 
     network.world.file("requirements.txt", b"click==8.1.8\n");
     assert_rows(&audit(&network, &host, &["--allow-unknown"]), 0, &[]);
+}
+
+#[test]
+fn a_scan_of_a_change_holds_an_unchanged_tag_that_has_moved_since_the_network_saw_it() {
+    let host = ActionHost::new();
+    let plain = host.plain("acme/plain");
+    let network = network(&Release::of("acme/plain", plain.commit_of("v1.0.0")), &Release::of("acme/both", "b".repeat(40)));
+    workflow(&network.world, &["acme/plain@v1.0.0"]);
+    for arguments in [["init", "--quiet"].as_slice(), &["add", WORKFLOW], &["commit", "--quiet", "--message=Test"]] {
+        git(network.world.home.path(), arguments);
+    }
+    // Each scan has a new cache, so only the network can know the tag.
+    let scan = |cache: &str| {
+        let arguments =
+            ["scan", "--since=HEAD", "--policy=policy.toml", "--server", &network.server, "--format=json", "--cache-dir", cache];
+        run(&network.world, Some(&host), &arguments)
+    };
+    assert_rows(&scan("first"), 0, &[]);
+    plain.tag("v1.0.0", &plain.commit(&[("index.js", "console.log('moved');\n")]));
+    let ran = scan("second");
+    assert!(ran.code == 3 && ran.stdout.contains("moved-tag"), "{}{}", ran.stdout, ran.stderr);
 }

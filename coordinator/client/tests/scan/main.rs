@@ -8,6 +8,7 @@ mod changes;
 mod command;
 mod cooldowns;
 mod diff;
+mod honest;
 mod hosts;
 mod injection;
 mod malware;

@@ -196,6 +196,7 @@ pub(super) fn of_departure(release: &Release<'_>, departure: &Departure) -> Reme
         Kind::OffBranch => "merge the commit into the branch of earlier releases, and push that branch".to_owned(),
         Kind::YoungDependency => format!("check that {subject} is the package that you mean, or wait until it is 30 days old"),
         Kind::Capability | Kind::NewlyGenerated => format!("check that this is meant, and explain it in the release notes: {subject}"),
+        Kind::HiddenCode => format!("read what follows the whitespace in {subject}, and remove it unless it is yours"),
         Kind::NewCommitter => "let somebody who has committed before merge the release commit".to_owned(),
         Kind::Unsigned => "sign the tag or the commit, as for earlier releases".to_owned(),
         Kind::NewRepository => "transfer the old repository, so that it redirects to the new one".to_owned(),

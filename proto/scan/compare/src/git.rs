@@ -77,6 +77,7 @@ use inspect::{CommitInspector, InspectedCommit};
 pub use location::{Direct, Mirror, MirrorError};
 pub use members::{MEMBERS_BYTES_MAX, tar_members};
 pub use order::{PublishedMember, blob_id};
+pub(crate) use package::package_names;
 pub use package::{ManifestRule, Named};
 pub use revisions::Revisions;
 pub(crate) use revisions::refs::Reach;

@@ -263,3 +263,9 @@ pub fn for_shell(word: &str) -> String {
     let is_plain = word.chars().all(|c| c.is_ascii_alphanumeric() || "@:/._-+=".contains(c));
     if is_plain { word.to_owned() } else { format!("'{}'", word.replace('\'', r"'\''")) }
 }
+
+/// Returns a short ID for a set of findings, each given as the command that accepts it. `--accept-all` accepts only what has been reviewed.
+pub fn findings_id(commands: impl Iterator<Item = String>) -> String {
+    let commands: Vec<_> = commands.collect::<std::collections::BTreeSet<_>>().into_iter().collect();
+    quorate_proto::Digest::of(commands.join("\n").as_bytes()).to_hex()[..32].to_owned()
+}

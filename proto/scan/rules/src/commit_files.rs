@@ -4,6 +4,7 @@
 
 mod attributes;
 mod export_subst;
+mod outputs;
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
@@ -18,6 +19,7 @@ use crate::git::attributes::Checkouts;
 use crate::git::blob::blob_id;
 use crate::git::{Entry, EntryKind};
 use attributes::AttributeUse;
+use outputs::DeclaredOutputs;
 
 /// The size of the largest source file that is read, in bytes.
 const TEXT_BYTES_MAX: u64 = 4 << 20;
@@ -28,6 +30,7 @@ const LAYOUTS: [&str; 6] = ["", "src/", "lib/", "python/", "src/main/java/", "sr
 /// Tools that compile sources whose extension does not suggest compilation, such as `.py` files.
 const COMPILERS: [&str; 4] = ["mypyc", "cython", "nuitka", "cffi"];
 const IGNORE_FILE: &str = ".gitignore";
+const MAKEFILE: &str = "Makefile";
 
 /// Gives access to the files of one commit. The rules choose which files to read, and the caller does the reading.
 pub trait CommitReader: Sync {
@@ -102,6 +105,7 @@ pub struct CommitFiles {
     declarations: OnceLock<Option<Box<dyn Declarations>>>,
     /// Names that the manifests or `.gitignore` mention but the package's directory does not contain. They are probably build outputs.
     outputs: HashSet<String>,
+    declared_outputs: DeclaredOutputs,
     /// The names of the submodules that could not be fetched.
     missing: HashSet<String>,
     /// Whether a build of this source can produce machine code.
@@ -314,6 +318,11 @@ impl CommitFiles {
         self.outputs.contains(file_name(path))
     }
 
+    /// Returns whether the release's own commit lacks `path`, and names that whole path in an ignore file, a manifest or its Makefile.
+    pub(crate) fn declares_output(&self, path: &str) -> bool {
+        self.is_versioned && !self.has_own_path(path) && self.declared_outputs.has(path)
+    }
+
     /// Returns whether `path` may be inside a submodule that could not be fetched.
     pub fn lacks(&self, path: &str) -> bool {
         path.rsplit('/').skip(1).any(|folder| self.missing.contains(folder))
@@ -344,7 +353,8 @@ impl CommitFiles {
             let name = file_name(&entry.path);
             let is_above = base.starts_with(&entry.path[..entry.path.len() - name.len()]);
             let path = entry.path.strip_prefix(base).or(is_above.then_some(name));
-            path.is_some_and(|path| path == IGNORE_FILE || name == attributes::FILE || packaging.is_source_manifest(path))
+            entry.path.strip_prefix(base) == Some(MAKEFILE)
+                || path.is_some_and(|path| path == IGNORE_FILE || name == attributes::FILE || packaging.is_source_manifest(path))
         };
         let wanted: Vec<_> = entries.iter().filter(is_wanted).collect();
         let contents = commit.contents(&wanted.iter().map(|entry| &*entry.id).collect::<Vec<_>>(), TEXT_BYTES_MAX).await?;
@@ -356,6 +366,15 @@ impl CommitFiles {
             let text = String::from_utf8_lossy(&content.unwrap_or_default()).into_owned();
             if file_name(&entry.path) == attributes::FILE {
                 used.add(&text);
+                continue;
+            }
+            let directory = &entry.path[..entry.path.len() - file_name(&entry.path).len()];
+            match base.strip_prefix(directory) {
+                Some(to_package) if file_name(&entry.path) == IGNORE_FILE => self.declared_outputs.add_ignore_file(to_package, &text),
+                Some("") => self.declared_outputs.add_text(&text),
+                _ => {}
+            }
+            if file_name(&entry.path) == MAKEFILE && !packaging.is_source_manifest(MAKEFILE) {
                 continue;
             }
             self.outputs.extend(words(&text).filter(|word| !present.contains(word)).map(str::to_owned));

@@ -122,6 +122,14 @@ impl FileOrigins {
         if self.has_new_code() {
             self.count_as_data(evidence.published, &evidence.inert_files());
         }
+        // In a package that can run any file, a declaration that nothing names is still worth a short hold.
+        let new: HashSet<_> =
+            self.open.iter().filter(|open| !open.is_generated && open.change.effect.accuses()).map(|open| &open.change.member).collect();
+        if !new.is_empty() {
+            let mut declarations = evidence.published.unnamed_declarations();
+            declarations.retain(|place| new.contains(&evidence.published.members[*place].packed.name));
+            self.set_aside(evidence.published, declarations);
+        }
     }
 
     /// Stops counting the files that the commit lacks as new code, if they are all harmless for the same reason.

@@ -7,12 +7,13 @@
 //! - A *trust downgrade* holds the release at any age, until a reviewer approves it or a commit that explains it is pushed. It is a change
 //!   that a stolen registry token is enough to make, such as a new install script that the commit lacks.
 //!
-//! [`detect`] and [`proofs`] are the only sources of risk signals, for every ecosystem. The judge asks for the signals only if it has no
+//! [`detect`] and [`proofs`] return all risk signals, for every ecosystem. The judge asks for the signals only if it has no
 //! finding against the release. Signed results call a signal a "departure". The rules are specified in `docs/spec/track-record.md`.
 
 pub mod action;
 pub mod commits;
 pub mod go;
+pub mod hidden_code;
 pub mod package;
 pub mod proofs;
 pub mod settled;

@@ -10,15 +10,16 @@ use futures::future::LocalBoxFuture;
 use quorate_inspect::Services;
 use quorate_inspect::registry::go::GoEnvSource;
 use quorate_report::Report;
+use quorate_report::advice::findings_id;
 use quorate_report::text::count;
 
-use crate::collect::EvidenceStore;
 use crate::collect::findings::Findings;
 use crate::collect::known::KnownProject;
 use crate::collect::network::lookup::NetworkLookup;
 use crate::collect::package::PackageFacts;
 use crate::collect::rebuilds::{RebuildRequest, Rebuilder};
 use crate::collect::verdicts::VerdictSource;
+use crate::collect::{EvidenceStore, moved_actions};
 use crate::decide::{Criteria, Decided, decide};
 use crate::print;
 use crate::select::project::Project;
@@ -113,10 +114,11 @@ async fn select(invocation: Invocation<'_>, extension: &dyn Extension, workspace
         quorate_programs::distrust_checkout_of(path);
     }
     invocation.sources.make_interactive()?;
-    match extension.verdicts() {
-        Some(source) => Box::pin(select::for_verdicts(invocation, source.audit()?, workspace)).await,
-        None => Box::pin(select::for_scan(invocation, extension.coordinator().is_some(), workspace)).await,
+    if let Some(source) = extension.verdicts() {
+        return Box::pin(select::for_verdicts(invocation, source.audit()?, workspace)).await;
     }
+    let moved_among = async |unchanged| moved_actions::among(unchanged, invocation, extension.coordinator(), workspace).await;
+    Box::pin(select::for_scan(invocation, extension.coordinator().is_some(), moved_among, workspace)).await
 }
 
 /// Collects, decides and prints for `quorate audit`.
@@ -171,7 +173,8 @@ async fn by_checks(
     }
     drop(in_use);
 
-    let newly_accepted = options.accept_holds.then(|| accept_holds(&decide_all(&facts, project, &project.accepted))).transpose()?;
+    let is_accepting = options.accept_holds || options.accept_all.is_some();
+    let newly_accepted = is_accepting.then(|| accept(&decide_all(&facts, project, &project.accepted), invocation)).transpose()?;
     let decided = decide_all(&facts, project, newly_accepted.as_ref().unwrap_or(&project.accepted));
     if let signed @ 1.. = store.count_unverified_signatures() {
         eprintln!("note: the git signatures of {} were not verified, so they do not show who made the release", count(signed, "package"));
@@ -180,13 +183,13 @@ async fn by_checks(
     Ok(print::of_checks(&decided, &store, options.audit.baseline.as_deref(), policy_of_rebuilds))
 }
 
-/// Returns the facts about each package. The project's history is slow to search, so only held Go modules get their first pin.
+/// Returns the facts about each package. The project's history is slow to search, so only held packages get their first pin.
 fn facts<'a>(store: &EvidenceStore<'a>) -> Vec<PackageFacts<'a>> {
     let project = &store.known.project;
     let criteria = criteria(project, &project.accepted);
     let of_item = |item| {
         let mut facts = store.facts(item);
-        if facts.entry().sums().next().is_some() && decide(&facts, &criteria).hold_ends().is_some() {
+        if decide(&facts, &criteria).hold_ends().is_some() {
             facts.start_cooldown_at_first_pin(project);
         }
         facts
@@ -205,7 +208,15 @@ fn criteria<'a>(project: &'a Project, accepted: &'a Accepted) -> Criteria<'a> {
     Criteria { mode: standards.mode, is_of_change, tolerance: standards.tolerance(), accepted, baseline: &project.baseline }
 }
 
-/// Adds the holds that would expire anyway to `.quorate-accepted`, and returns the new list.
-fn accept_holds(decided: &[Decided<'_>]) -> anyhow::Result<Accepted> {
-    Accepted::with_holds(decided.iter().filter(|one| one.hold_ends().is_some()).filter_map(|one| one.acceptance.clone()))
+/// Adds the findings that `--accept-all` or `--accept-holds` chooses to `.quorate-accepted`, and returns the new list.
+fn accept(decided: &[Decided<'_>], invocation: Invocation<'_>) -> anyhow::Result<Accepted> {
+    let Some(reviewed) = &invocation.options.accept_all else {
+        return Accepted::with_new(decided.iter().filter(|one| one.hold_ends().is_some()).filter_map(|one| one.acceptance.clone()), "hold");
+    };
+    let lines: Vec<_> = decided.iter().filter(|one| one.decision.stops()).filter_map(|one| one.acceptance.clone()).collect();
+    anyhow::ensure!(
+        findings_id(lines.iter().map(|line| line.command(invocation.mode.command()))) == *reviewed,
+        "nothing was accepted, because the findings differ from those of the reviewed report: scan again, and review the new report"
+    );
+    Accepted::with_new(lines.into_iter(), "finding")
 }

@@ -7,7 +7,7 @@ pub(crate) mod named;
 pub mod project;
 pub mod public;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use quorate_audit::{Installed, Selection};
@@ -24,7 +24,7 @@ use crate::settings::options::{Invocation, Mode, ScanOptions};
 use crate::settings::standards::Standards;
 use crate::settings::withheld;
 use crate::work::workspace::LazyWorkspace;
-use actions::Resolved;
+use actions::{MovedActions, Resolved};
 use project::Project;
 
 /// What is left to do once the command line has been read.
@@ -49,7 +49,14 @@ pub struct VerdictAudit<'a> {
 }
 
 /// Selects the packages of `quorate scan` or `quorate-node audit`.
-pub(crate) async fn for_scan(invocation: Invocation<'_>, has_coordinator: bool, workspace: &LazyWorkspace<'_>) -> anyhow::Result<Start> {
+///
+/// `moved_among` chooses those of the unchanged actions that are checked because their tags have moved.
+pub(crate) async fn for_scan(
+    invocation: Invocation<'_>,
+    has_coordinator: bool,
+    moved_among: impl AsyncFnOnce(Vec<Item>) -> anyhow::Result<MovedActions>,
+    workspace: &LazyWorkspace<'_>,
+) -> anyhow::Result<Start> {
     let Invocation { options, sources, policy, mode, .. } = invocation;
     if !options.accept.is_empty() {
         Accepted::read(None)?.add(&options.accept)?;
@@ -74,7 +81,8 @@ pub(crate) async fn for_scan(invocation: Invocation<'_>, has_coordinator: bool, 
     let mut selection = audit.read(named)?;
     tell(&selection.notes);
     let unpinned = std::mem::take(&mut selection.unpinned_actions);
-    selection.items.extend(actions::moved_among(unpinned, &settings.private, options, workspace).await?);
+    let MovedActions { items, earlier_commits } = if unpinned.is_empty() { MovedActions::default() } else { moved_among(unpinned).await? };
+    selection.items.extend(items);
     if selection.items.is_empty() {
         return Ok(Start::Reported(Box::new(selection.comparison.mark(Report::of_empty_scan()))));
     }
@@ -87,7 +95,7 @@ pub(crate) async fn for_scan(invocation: Invocation<'_>, has_coordinator: bool, 
     let private = mark_private(&mut selection.items, &standards.private, &options.audit.files)?;
     let python = sources.target_python();
     let reading = Reading { selection, advice, standards, private, python: python.as_deref() };
-    Ok(Start::Selected(Box::new(Project { accepted, accepted_before, ..reading.resolve(options, workspace).await? })))
+    Ok(Start::Selected(Box::new(Project { accepted, accepted_before, earlier_commits, ..reading.resolve(options, workspace).await? })))
 }
 
 /// Selects the packages of `quorate audit`.
@@ -140,6 +148,7 @@ impl Reading<'_> {
             accepted_before: None,
             baseline,
             references,
+            earlier_commits: BTreeMap::new(),
             comparison,
         })
     }

@@ -316,8 +316,8 @@ fn a_verdict_names_version_14_only_if_a_later_kind_changes_it() {
 
 #[test]
 fn a_verdict_names_version_15_for_the_kinds_that_version_14_reads_as_unknown() {
-    use DepartureKind::{AmbiguousArchive, CodeInVersionFile, LateFile, UnknownSetting};
-    for kind in [AmbiguousArchive, UnknownSetting, CodeInVersionFile, LateFile] {
+    use DepartureKind::{AmbiguousArchive, CodeInVersionFile, HiddenCode, LateFile, UnknownSetting};
+    for kind in [AmbiguousArchive, UnknownSetting, CodeInVersionFile, LateFile, HiddenCode] {
         let release = Release::changed("1.2.1", "RR", |result| found(result).track_record.as_mut().unwrap().departures[0].kind = kind);
         assert_eq!(release.verdict(&[], 0).engine, "quorate-tally/15");
         let earlier = Engine::V14.tally(&release.policy, &release.file, &release.results, at(0));

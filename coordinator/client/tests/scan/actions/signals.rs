@@ -14,12 +14,14 @@ fn signals(project: &WorkflowProject) -> Vec<String> {
 }
 
 #[test]
-fn a_new_capability_or_entry_point_is_a_strong_signal() {
+fn a_new_capability_an_entry_point_or_hidden_code_is_a_strong_signal() {
+    let hidden = format!("greet();{}greet();\n", " ".repeat(300));
     let with_pre = "name: a\nruns:\n  using: node20\n  main: index.js\n  pre: greeting.js\n";
     for (file, expected) in [
         (("greeting.js", "console.log('Welcome');\n"), None),
         (("greeting.js", "require('child_process');\n"), Some("capability strong")),
         (("action.yml", with_pre), Some("capability strong")),
+        (("build.config.js", &hidden), Some("hidden-code strong")),
     ] {
         let project = WorkflowProject::default();
         let action = project.host.plain("acme/plain");
@@ -27,6 +29,16 @@ fn a_new_capability_or_entry_point_is_a_strong_signal() {
         project.uses(&[&pinned(&action, "v1.1.0")]);
         assert_eq!(signals(&project), Vec::from_iter(expected), "{file:?}");
     }
+}
+
+#[test]
+fn a_second_release_does_not_remove_the_signal_of_the_first() {
+    let project = WorkflowProject::default();
+    let action = project.host.plain("acme/plain");
+    action.publish("v1.0.1", &action.commit(&[("greeting.js", "require('child_process');\n")]));
+    action.publish("v1.0.2", &action.commit(&[("README.md", "Faster.\n")]));
+    project.uses(&[&pinned(&action, "v1.0.2")]);
+    assert_eq!(signals(&project), ["capability strong"]);
 }
 
 #[test]
@@ -39,7 +51,7 @@ fn a_bundle_that_changes_in_more_than_a_version_needs_a_changed_input() {
     ] {
         let project = WorkflowProject::default();
         let action = project.host.bundled("acme/greet");
-        action.publish("v1.1.0", &action.commit(&[bundle("greet('1.1.0');\n")]));
+        action.publish("v1.1.0", &action.commit(&[bundle("greet('1.1.0');\n"), ("src/index.js", "greet('1.1.0');\n")]));
         action.publish("v1.1.1", &action.commit(files));
         project.uses(&[&pinned(&action, "v1.1.1")]);
         assert_eq!(signals(&project), Vec::from_iter(expected), "{}", json!(files));
@@ -105,4 +117,29 @@ fn a_reference_that_did_not_change_is_checked_if_its_tag_has_moved() {
     for _ in 0..2 {
         assert_eq!(results(&project, &["--since=HEAD"]), ["acme/plain hold moved-tag"]);
     }
+}
+
+#[test]
+fn a_tag_that_has_moved_to_a_newer_release_is_checked_by_a_second_scan_too() {
+    let project = WorkflowProject::default();
+    let action = project.host.plain("acme/plain");
+    project.uses(&["acme/plain@v1"]);
+    project.commit(30);
+    screen(&project, &[], 0);
+    action.publish("v1.1.0", &action.commit(&[("greeting.js", "require('child_process');\n")]));
+    for _ in 0..2 {
+        screen(&project, &["--since=HEAD"], 3);
+    }
+}
+
+#[test]
+fn a_reference_that_did_not_change_is_checked_if_a_nested_tag_has_moved() {
+    let project = WorkflowProject::default();
+    let inner = project.host.plain("acme/plain");
+    project.host.composite("acme/both", &["acme/plain@v1"]);
+    project.uses(&["acme/both@v1"]);
+    project.commit(30);
+    screen(&project, &[], 0);
+    inner.tag("v1", &inner.fork_commit());
+    screen(&project, &["--since=HEAD"], 3);
 }

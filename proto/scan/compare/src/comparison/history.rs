@@ -167,7 +167,8 @@ impl ReleaseHistory {
             let is_backed = has_moved || is_accepted || self.established.iter().any(|old| owner(old).eq_ignore_ascii_case(owner(named)));
             if is_backed || has(&neighbours, named) {
                 let there = self.search(std::slice::from_ref(named)).await?;
-                let may_be_there = is_accepted && (there.commit_match() == Some(CommitMatch::Versioned) || there.obstacle().is_some());
+                let may_be_there =
+                    (is_accepted && there.commit_match() == Some(CommitMatch::Versioned)) || (is_backed && there.obstacle().is_some());
                 if has_moved || may_be_there || (there.commit_match() == Some(CommitMatch::Versioned) && there.manifest == Rewrite::Kept) {
                     self.established.insert(0, named.clone());
                     self.is_only_linked = !is_backed && !Box::pin(self.is_announced(named)).await?;

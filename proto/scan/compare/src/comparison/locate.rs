@@ -2,14 +2,19 @@
 //!
 //! The search also handles projects whose release tooling sets the version at publish time, or generates the whole manifest.
 
+use std::collections::HashSet;
+
 use quorate_proto::result::FoundBy;
 use quorate_registries::attestation::Attestation;
-use quorate_rules::contents::file_kinds::names_a_platform;
+use quorate_rules::commit_files::CommitReader as _;
+use quorate_rules::contents::file_kinds::{is_inert, names_a_platform};
 use quorate_rules::judge::source_status::CommitMatch;
+use quorate_rules::releases::ONE_UPLOAD;
 
 use crate::definition::Field;
 use crate::error::{InspectError, describe};
-use crate::git::{ManifestRule, Miss, Misses, Named, Wanted, type_declarations};
+use crate::git::{ManifestRule, Miss, Misses, Named, PublishedMember, Wanted, package_names, type_declarations};
+use crate::repository::GitError;
 use crate::services::Services;
 use crate::source::{Candidate, ResolveError};
 
@@ -177,6 +182,9 @@ impl Services {
             if located.is_lacking() && !located.is_cut_short() && type_declarations::folder(address, &wanted).is_none() {
                 Box::pin(self.loosen(&wanted, &mut located)).await?;
             }
+            if let Some(tagged) = Box::pin(self.tagged_instead(&wanted, &located)).await? {
+                located = Located { misses: located.misses, ..tagged };
+            }
             if located.commit_match() == Some(CommitMatch::Versioned) && located.manifest == Rewrite::Kept {
                 return Ok(located);
             }
@@ -222,6 +230,26 @@ impl Services {
         Ok(())
     }
 
+    /// Returns the commit of the version's tag, if the search has passed over that tag and has found only a doubtful commit.
+    ///
+    /// A commit is doubtful if it was made long after the release, or if only its contents resemble the release.
+    async fn tagged_instead(&self, wanted: &Wanted<'_>, located: &Located) -> Result<Option<Located>, InspectError> {
+        let Some(found) = located.candidates.first().filter(|_| located.candidates.iter().all(|one| one.source.reference.is_none())) else {
+            return Ok(None);
+        };
+        let is_late = found.time.zip(wanted.published_at).is_some_and(|(made, published)| made > published.plus(ONE_UPLOAD).unix_seconds());
+        let rewrite = match located.manifest {
+            Rewrite::Kept if is_late && found.source.found_by == FoundBy::ManifestHistory => Rewrite::Stamped,
+            Rewrite::Stamped => Rewrite::Generated,
+            Rewrite::Kept | Rewrite::Generated => return Ok(None),
+        };
+        let tagged = self.rewritten(&Wanted { commit: None, ..wanted.clone() }, rewrite).await?;
+        let Some(tagged) = tagged.filter(|one| one.source.reference.is_some()) else { return Ok(None) };
+        // Without the package's manifest, the tag could be that of a sibling, which must not excuse code that its commit lacks.
+        let is_own = rewrite == Rewrite::Stamped || has_only_the_code(&tagged, wanted).await.map_err(ResolveError::Git)?;
+        Ok(is_own.then(|| Located { candidates: vec![tagged], manifest: rewrite, misses: Vec::new() }))
+    }
+
     /// Returns the best matching commit, assuming that the release tooling changed the manifest as `rewrite` describes.
     ///
     /// Only one commit is returned, because the match is a guess and it is enough to build the best guess.
@@ -238,4 +266,15 @@ impl Services {
         }
         Ok(Some(candidate))
     }
+}
+
+/// Returns whether a commit has no manifest of the wanted package, but all its published files apart from manifests and documents.
+async fn has_only_the_code(commit: &Candidate, wanted: &Wanted<'_>) -> Result<bool, GitError> {
+    if package_names(commit, wanted).await?.iter().any(|name| wanted.is_named(name)) {
+        return Ok(false);
+    }
+    let entries = commit.listing().await?.unwrap_or_default().entries;
+    let ids: HashSet<_> = entries.iter().map(|entry| &entry.id).collect();
+    let is_code = |file: &&PublishedMember| !is_inert(&file.path, b"") && !wanted.manifest.files().contains(&file.path.as_str());
+    Ok(wanted.members.iter().filter(is_code).all(|file| [&file.blob].into_iter().chain(&file.lf_blob).any(|id| ids.contains(id))))
 }

@@ -27,9 +27,10 @@ use super::SourceComparison;
 use super::depth::Depth;
 use super::source_changes::source_changes;
 use crate::error::{InspectError, answered};
-use crate::git::{Descent, Released, Upstream};
+use crate::git::{Descent, Released, Upstream, package_names};
 use crate::memory::PreviousRelease;
 use crate::registry::ListError;
+use crate::source::ResolveError;
 
 /// The maximum number of new dependencies that are looked up. Any further dependencies are treated as recently created.
 const DEPENDENCIES_MAX: usize = 64;
@@ -362,10 +363,18 @@ impl<'a> Package<'a> {
             return Ok(found);
         };
         let SourceComparison { artifact, published, .. } = self.comparison;
-        for dependency in self.with_upload(|upload| upload.new_dependencies(previous)).into_iter().take(DEPENDENCIES_MAX) {
+        let new = self.with_upload(|upload| upload.new_dependencies(previous));
+        let own = self.comparison.versioned_commit().filter(|_| !new.is_empty());
+        let wanted = artifact.registry.wanted_without_members().await;
+        let committed = match own {
+            Some(own) => package_names(own, &wanted).await.map_err(ResolveError::Git)?,
+            None => Vec::new(),
+        };
+        for dependency in new.into_iter().take(DEPENDENCIES_MAX) {
+            let is_in_commit = committed.iter().any(|name| wanted.versions.is_same_name(name, &dependency.name));
             let age = self.listed(artifact.registry.age_of(&dependency).await)?.unwrap_or(NameAge::Unlisted);
             let install_scripts = self.listed(artifact.registry.install_scripts_of(published, &dependency).await)?.unwrap_or_default();
-            found.insert(dependency.name, DependencyFacts { age, install_scripts });
+            found.insert(dependency.name, DependencyFacts { age, install_scripts, is_in_commit });
         }
         Ok(found)
     }

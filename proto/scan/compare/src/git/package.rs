@@ -6,9 +6,12 @@
 
 use std::collections::BTreeMap;
 
+use quorate_rules::commit_files::CommitReader;
+
 use super::Wanted;
 use super::blobs::Blobs;
 use crate::repository::{Entry, EntryKind, GitError};
+use crate::source::Candidate;
 
 /// Maximum number of manifests to read in one commit.
 const MANIFESTS_MAX: usize = 1000;
@@ -89,6 +92,16 @@ pub(super) async fn is_in(blobs: &Blobs, commit: &str, folder: &str, wanted: &Wa
     let folders = read_folders(blobs, &manifests).await?;
     let mut names = folders.iter().flat_map(|(_, contents)| contents).filter_map(|(file, bytes)| rule.read(file, bytes, None)?.name);
     Ok(names.any(|name| wanted.is_named(&name)))
+}
+
+/// Returns the names of all packages of the wanted one's ecosystem that have a manifest in a commit.
+pub(crate) async fn package_names(commit: &Candidate, wanted: &Wanted<'_>) -> Result<Vec<String>, GitError> {
+    let entries = commit.listing().await?.unwrap_or_default().entries;
+    let manifests = manifests(&entries, "", |file| wanted.manifest.files().contains(&file));
+    let ids: Vec<_> = manifests.iter().map(|entry| entry.id.as_str()).collect();
+    let contents = CommitReader::contents(commit, &ids, MANIFEST_BYTES_MAX).await?;
+    let name = |(entry, bytes): (&Entry, Option<Vec<u8>>)| wanted.manifest.read(split(&entry.path).1, &bytes?, None)?.name;
+    Ok(manifests.into_iter().zip(contents).filter_map(name).collect())
 }
 
 /// Selects the manifests among a commit's files. Those in the directory `first` come first, and then the shallowest.

@@ -52,6 +52,8 @@ pub struct ReleaseChanges {
     pub unchecked_since: Option<Timestamp>,
     /// The changed files, the most urgent first.
     pub files: Vec<ChangedFile>,
+    /// The paths of the unchecked files, also of those that have not changed. For an action, `files` has them all.
+    pub unchecked: Vec<String>,
 }
 
 /// A file that has changed.
@@ -115,7 +117,9 @@ impl Inspector {
                 older_release(&others, query).filter(|older| base.as_ref().is_some_and(|base| others.precedes(older, &base.version)));
             let older = others.first_available(older.into_iter()).await?;
             let files = changed_files(release, [base.as_ref(), older.as_ref()], query.diffs_max);
-            Ok(Some(ReleaseChanges { base: base.map(|base| base.version), unchecked_since, files }))
+            let unchecked = published.members.iter().filter(|file| query.checks.origin_of(file).status() == FileStatus::Unchecked);
+            let unchecked = unchecked.map(|file| file.path.clone()).collect();
+            Ok(Some(ReleaseChanges { base: base.map(|base| base.version), unchecked_since, files, unchecked }))
         })
     }
 }

@@ -73,6 +73,8 @@ const RESOURCES: [&str; 19] = [
     "html", "css", "csv", "svg", "pdf", "docx", "xlsx", "mp4", "sql", "db", "sqlite", "ipynb", "snap", "lock", "nix", "zip", "tar", "gz",
     "tgz",
 ];
+/// The hidden directories in which tools find settings while a package is built.
+const OF_BUILD_TOOLS: [&str; 6] = [".cargo", ".config", ".git", ".gradle", ".mvn", ".yarn"];
 /// The name prefixes of files and directories that only the development tools of a package's maintainers read.
 const OF_DEVELOPERS: [&str; 25] = [
     ".circleci",
@@ -231,8 +233,8 @@ pub(crate) fn is_settings(path: &str) -> bool {
 /// A settings file such as `a.json` qualifies only in a subdirectory, because tools read their settings from the package's root.
 pub(crate) fn is_resource(path: &str) -> bool {
     let is_setting = SETTINGS.contains(&extension(path));
-    let is_hidden = path.split('/').any(|part| part.starts_with('.'));
-    let is_inner_setting = is_setting && path.contains('/') && !is_hidden;
+    let is_of_build_tool = file_name(path).starts_with('.') || path.split('/').any(|part| OF_BUILD_TOOLS.contains(&part));
+    let is_inner_setting = is_setting && path.contains('/') && !is_of_build_tool;
     is_leftover(path) || is_of_developers(path) || RESOURCES.contains(&extension(path)) || is_inner_setting
 }
 

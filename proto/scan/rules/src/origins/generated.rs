@@ -108,8 +108,7 @@ impl Evidence<'_> {
                 && self.tree.manifests.texts().any(|text| text.contains(file_name(&member.path)))
         } else if member.role != Role::Plain || self.tree.originals.contains_key(&member.path) {
             false
-        } else if self.is_leftover(member) || (self.tree.expects_file(&member.path) && always(&|known| known.has_name(member))) {
-            // The project may have stopped committing a file that it generates.
+        } else if self.is_leftover(member) || self.is_declared_output(member) {
             true
         } else if is_compiled(&member.path, member.content()) {
             let is_first_of_its_kind = match self.rebuilt {
@@ -122,6 +121,12 @@ impl Evidence<'_> {
             let may_be_made = self.tree.expects(&member.path) || self.tree.translates_to(&member.path) || !has_history;
             may_be_made && !self.has_finished_build()
         }
+    }
+
+    /// Returns whether the commit names the file as an output, and the previous release had it or generated the files beside it.
+    fn is_declared_output(&self, member: &PackageFile) -> bool {
+        let was_published = self.alike().next().is_some_and(|nearest| nearest.has_path(member) || nearest.generates(member));
+        was_published && self.tree.declares_output(&member.path) && !self.takes_over_an_import(member)
     }
 
     /// Returns whether the previous release generated this file, or files of the same kind.
@@ -149,9 +154,11 @@ impl Evidence<'_> {
         match counterpart {
             _ if member.role != Role::Plain => is_named,
             Counterpart::Source if self.rebuilt.is_some_and(overwrites_it) => true,
-            // The project may have stopped committing a file that it generates.
-            Counterpart::Source => !tree.has_path(&member.path) && (changes.has_changed_build() || tree.expects_file(&member.path)),
+            // The project has stopped committing a file that it generates.
+            Counterpart::Source => self.is_declared_output(member) || (!tree.has_path(&member.path) && changes.has_changed_build()),
             Counterpart::Generated | Counterpart::Kin { .. } => changes.has_changed_build(),
+            // An attacker can upload a file twice, so a release that lacks it is overruled only by a change of the repository.
+            Counterpart::None if self.is_declared_output(member) && member.path.split('/').any(|part| changes.newly_names(part)) => true,
             Counterpart::None => {
                 let is_expected = tree.expects(&member.path) || tree.lacks(&member.path) || self.packer.may_make(&member.path);
                 is_named || tree.translates_to(&member.path) || (changes.has_changed_build() && is_expected)

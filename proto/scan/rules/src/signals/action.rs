@@ -6,6 +6,7 @@ use quorate_lockfile::actions::{Definition, Runs};
 use quorate_proto::track_record::{Departure, DepartureKind, Person, TrackRecord, Weight};
 
 use super::commits::CommitFacts;
+use super::hidden_code;
 use crate::actions::tags::TagMove;
 use crate::capability::{self, Capability};
 use crate::contents::vocabulary::masked;
@@ -37,6 +38,16 @@ impl ActionHistory {
             |signal: &Departure| signal.kind == DepartureKind::NewCommitter || (signal.kind == DepartureKind::OffBranch && is_on_branch);
         self.since_previous.extend(facts.departures().into_iter().filter(counts));
         self.people = facts.people();
+    }
+
+    /// Adds the signal that the commits since the previous release are unknown, because the history is too large to read.
+    pub fn add_oversized_history(&mut self) {
+        self.since_previous.push(Departure::new(Weight::Notable, DepartureKind::LargeHistory));
+    }
+
+    /// Adds a signal for each of the `changed` files that has hidden code.
+    pub fn add_hidden_code(&mut self, changed: &Files<'_>) {
+        self.since_previous.extend(changed.iter().filter_map(|(path, content)| hidden_code::signal(path, content.as_ref()?)));
     }
 
     /// Adds a signal for each way in which the runner starts the action now, and did not start the previous release.

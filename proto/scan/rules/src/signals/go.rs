@@ -95,6 +95,8 @@ pub struct Additions {
     pub capabilities: Vec<(Capability, String)>,
     /// The newly required modules that are less than 30 days old.
     pub young_dependencies: Vec<String>,
+    /// The signals about [hidden code](super::hidden_code) in the changed files.
+    pub hidden_code: Vec<Departure>,
 }
 
 /// Finds all risk signals of a module.
@@ -176,6 +178,7 @@ fn of_additions(additions: &Additions) -> Vec<Departure> {
     let capabilities: Vec<_> = additions.capabilities.iter().map(|(capability, path)| capability.used_in(path)).collect();
     let mut found = about_each(&notable(DepartureKind::Capability), &capabilities);
     found.extend(about_each(&notable(DepartureKind::YoungDependency), &additions.young_dependencies));
+    found.extend(additions.hidden_code.iter().cloned());
     found
 }
 

@@ -149,9 +149,9 @@ impl KnownProject {
         self.replaced.get(package).map(String::as_str)
     }
 
-    /// Returns the version that the project had pinned in place of `package`, if that version is lower.
+    /// Returns the version that the project had pinned in place of `package`, if that version is lower. The commits of actions have no order.
     pub(crate) fn upgraded_from(&self, package: &Purl) -> Option<String> {
-        self.pinned_before(package).filter(|version| is_lower(version, package)).map(str::to_owned)
+        self.pinned_before(package).filter(|version| package.is_action() || is_lower(version, package)).map(str::to_owned)
     }
 
     /// Returns the facts that decide a file's cooldown. A file counts as unchecked unless a rebuild or its comparison shows otherwise.

@@ -130,6 +130,11 @@ impl Network {
         self.check.as_ref().map(|check| check.source)
     }
 
+    /// Returns whether any result about the release counts.
+    pub(crate) fn knows(&self, package: &Purl) -> bool {
+        !self.conclusions(package).is_empty() || !self.comparisons(package).is_empty()
+    }
+
     /// Returns the release's verdicts from rebuilds that count.
     pub(crate) fn conclusions(&self, package: &Purl) -> &[Conclusion] {
         self.releases.get(package).map_or(&[], |known| &known.conclusions)

@@ -155,9 +155,24 @@ impl<'a> PackageFacts<'a> {
         self.unresolved.as_ref().or(self.failure.as_ref())
     }
 
-    /// Starts a Go module's cooldown no later than the project's first commit that pinned its hash. Go's proxies state no upload time.
+    /// If the registry states no upload time, starts the cooldown no later than the project's first commit that pinned the files' hashes.
     pub(crate) fn start_cooldown_at_first_pin(&mut self, project: &Project) {
-        let pinned_at = self.entry().sums().next().and_then(|sum| project.standards.first_pinned(self.item, &sum.to_string()));
+        let entry = self.entry();
+        let first_pinned = |text: &str| project.standards.first_pinned(self.item, text);
+        let of_file = |file: &CheckedFile| match entry.sums().next() {
+            Some(sum) => first_pinned(&sum.to_string()),
+            None if file.conclusion.published.is_some() || self.is_action() => None,
+            None if entry.has_several_files() => first_pinned(&file.digest().to_hex()).filter(|_| entry.sha256().contains(&file.digest())),
+            // An installer may accept any of several hashes, so the newest one counts.
+            None => entry
+                .digests
+                .iter()
+                .map(|digest| digest.spellings().iter().find_map(|text| first_pinned(text)))
+                .collect::<Option<Vec<_>>>()?
+                .into_iter()
+                .max(),
+        };
+        let pinned_at = self.files.iter().map(of_file).collect::<Option<Vec<_>>>().and_then(|times| times.into_iter().max());
         if let Some((facts, pinned_at)) = self.cooldown.as_mut().zip(pinned_at) {
             facts.public_since = facts.public_since.map(|time| time.min(pinned_at));
             facts.unchecked_since = facts.unchecked_since.map(|time| time.min(pinned_at));

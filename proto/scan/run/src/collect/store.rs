@@ -15,7 +15,7 @@ use super::malware::Malware;
 use super::package::{PackageFacts, Sources};
 use super::publishers::Imported;
 use super::rebuilds;
-use super::upgrades;
+use super::{split_packages, upgrades};
 use crate::select::project::Packages;
 use crate::settings::options::Invocation;
 use crate::work::workspace::Workspace;
@@ -80,6 +80,7 @@ impl<'a> EvidenceStore<'a> {
         let packages = self.packages_to_check();
         let releases = self.findings.iter_mut().filter(|(package, _)| packages.contains_key(package));
         Box::pin(upgrades::check_rebuilt(releases, self.known, self.workspace)).await;
+        split_packages::mark(&mut self.findings);
     }
 
     /// Returns the facts about one entry of a dependency file.

@@ -34,6 +34,12 @@ pub(super) fn add(assessment: &mut Assessment, file: &CheckedFile, decided: &Dec
         let is_rebuilt = matches!(evidence.outcome, Built::Different { .. }) && file.account().is_some_and(|account| account.sum.is_none());
         let against_rebuild = if is_rebuilt { evidence.lines() } else { Vec::new() };
         assessment.files = needing_review.iter().map(|changed| review_of(changed, &against_rebuild)).collect();
+        if needing_review.iter().all(|changed| changed.status() < Some(FileStatus::Unchecked)) && !changes.unchecked.is_empty() {
+            // No unchecked file has changed, but the reviewer must still learn which files nothing has verified.
+            assessment.files.retain(|_| decided.clause() != Some(Clause::Unchecked));
+            let status = status_word(Some(FileStatus::Unchecked));
+            assessment.files.extend(changes.unchecked.iter().take(FILES_SHOWN_MAX).map(|path| named(path, status)));
+        }
         base = older_release(&needing_review).or(changes.base.as_deref());
     }
     if evidence.inconclusive_because.is_some() {

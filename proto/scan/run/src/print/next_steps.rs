@@ -1,5 +1,7 @@
 //! The sentences that say what to do about a package that fails or is held.
 
+use std::time::Duration;
+
 use quorate_proto::account::Account;
 use quorate_proto::result::{NotAttemptedReason, Outcome as Built};
 use quorate_proto::track_record::Weight;
@@ -10,11 +12,15 @@ use quorate_tally::State;
 use quorate_tally::conclusion::Caveat;
 use quorate_tally::passage::{Clause, Passage};
 
-use crate::collect::findings::{CheckedFile, Evidence, Method};
+use crate::clock::age;
+use crate::collect::findings::{CheckedFile, Evidence, Method, is_against};
 use crate::decide::Decided;
 use crate::settings::accepted::Acceptance;
 use crate::settings::options::Mode;
 use crate::work::failure::Failure;
+
+/// After this time, somebody would probably have noticed a hijack and removed the release.
+const LONG_PUBLIC: Duration = Duration::from_hours(365 * 24);
 
 /// Says what to do about a finding, and when its hold ends. `since` is the revision that `--since` names.
 pub(super) fn advice(decided: &Decided<'_>, file: Option<&CheckedFile>, since: Option<&str>) -> Vec<Prose> {
@@ -44,6 +50,13 @@ fn of_failure(decided: &Decided<'_>, clause: Option<Clause>) -> Vec<Prose> {
     let record = decided.facts.malware.first();
     if record.is_none() && clause == Some(Clause::TooYoung) {
         return vec![Prose::new("Wait until the release is as old as --min-age requires.")];
+    }
+    let is_old = |file: &CheckedFile| file.conclusion.published.is_some_and(|published| age(published) > LONG_PUBLIC);
+    let mut flagged = decided.facts.files.iter().filter(|file| is_against(&file.conclusion)).peekable();
+    if record.is_none() && state == RowState::Verdict(State::Suspect) && flagged.peek().is_some() && flagged.all(is_old) {
+        return vec![Prose::new(
+            "The release has been public for over a year, so a packaging mistake is the likely cause. Review the differences before you install it.",
+        )];
     }
     let (avoid, rotate, report) = if decided.facts.is_action() {
         (

@@ -7,13 +7,14 @@ mod findings;
 mod follow;
 mod references;
 
+use std::collections::BTreeMap;
 use std::path::Path;
 
 use anyhow::Context as _;
 use futures::future::LocalBoxFuture;
 use quorate_lockfile::PrivateScopes;
-use quorate_lockfile::actions::ActionUse;
 use quorate_lockfile::project::Item;
+use quorate_proto::action::{ActionRef, CommitId};
 
 use crate::settings::options::ScanOptions;
 use crate::settings::withheld;
@@ -29,6 +30,14 @@ pub(crate) struct Resolved {
     /// The dependencies in their order. Each action is followed by what it uses, with the file and line of its own `uses:` key.
     pub(crate) items: Vec<Item>,
     pub(crate) references: References,
+}
+
+/// The actions that a change leaves as they are, but that lead to other code than before.
+#[derive(Default)]
+pub(crate) struct MovedActions {
+    pub(crate) items: Vec<Item>,
+    /// The commits that their references had, as far as this machine remembers them.
+    pub(crate) earlier_commits: BTreeMap<ActionRef, CommitId>,
 }
 
 /// Resolves the project's own references, then those that they use, and so on. Each level is resolved concurrently.
@@ -58,41 +67,6 @@ pub(crate) fn resolve<'a>(
         }
         Ok(Resolved { items: trees.into_iter().flat_map(Tree::into_items).collect(), references })
     })
-}
-
-/// Returns those of the project's `unchanged` references whose tag no longer points to the commit that this machine remembers.
-///
-/// A reference that cannot be resolved is returned too. Repositories that this machine has never listed are not contacted.
-pub(crate) async fn moved_among(
-    mut unchanged: Vec<Item>,
-    private: &PrivateScopes,
-    options: &ScanOptions,
-    workspace: &LazyWorkspace<'_>,
-) -> anyhow::Result<Vec<Item>> {
-    if unchanged.is_empty() {
-        return Ok(unchanged);
-    }
-    let mut private = private.clone();
-    withheld::add(&mut private, unchanged.iter().map(|item| Path::new(&item.file)))?;
-    let workspace = workspace.get()?;
-    let mut known = Vec::new();
-    for item in &mut unchanged {
-        private.apply(&mut item.entry);
-        let Some(reference) = item.entry.action().and_then(ActionUse::reference).filter(|_| item.entry.privacy().is_none()) else {
-            continue;
-        };
-        let tags = workspace.inspector.tag_memory(&reference.name().package()).read().context("reading the remembered tags")?;
-        known.extend(tags.and_then(|tags| tags.get(reference.reference()).cloned()).map(|commit| (item.clone(), commit)));
-    }
-    let mut references = References::default();
-    if !known.is_empty() {
-        require_git().await?;
-        let _in_use = workspace.cache.lock_for_use().context("locking the cache")?;
-        let actions = known.iter().filter_map(|(item, _)| item.entry.action());
-        references.look_up(actions, &workspace.inspector, options, &mut Runner::default()).await?;
-    }
-    known.retain(|(item, commit)| references.resolution(&item.entry).is_none_or(|now| now.commit != *commit));
-    Ok(known.into_iter().map(|(item, _)| item).collect())
 }
 
 /// Returns the scopes of the `[[private]]` tables in reach of the actions among `items`, for a command that reads no other settings.

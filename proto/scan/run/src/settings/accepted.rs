@@ -104,7 +104,9 @@ impl FromStr for Acceptance {
             is_number && !database.is_empty() && database.chars().all(|c| c.is_ascii_uppercase())
         };
         let record = text.trim().split_once('-').is_some_and(is_id).then(|| Self::of_record(text.trim()));
-        record.or_else(read).ok_or("expected a package, a SHA-256, and `suspect` or `held`: copy the command from the report")
+        record
+            .or_else(read)
+            .ok_or("expected a package, a SHA-256, and `suspect` or `held`, or an ID such as MAL-2026-1: copy the command from the report")
     }
 }
 
@@ -118,14 +120,14 @@ impl Accepted {
         Ok(Self(read.collect::<anyhow::Result<_>>()?))
     }
 
-    /// Adds `holds` to `.quorate-accepted`, tells the user so, and returns the new list.
-    pub(crate) fn with_holds(holds: impl Iterator<Item = Acceptance>) -> anyhow::Result<Self> {
+    /// Adds `lines` to `.quorate-accepted`, tells the user so, and returns the new list. `noun` says what a line stands for.
+    pub(crate) fn with_new(lines: impl Iterator<Item = Acceptance>, noun: &str) -> anyhow::Result<Self> {
         let mut accepted = Self::read(None)?;
-        let new: BTreeSet<_> = holds.filter(|hold| !accepted.has(hold)).collect();
+        let new: BTreeSet<_> = lines.filter(|line| !accepted.has(line)).collect();
         if new.is_empty() {
             eprintln!("note: nothing was accepted, because no hold would expire by itself");
         } else {
-            eprintln!("Accepted {} in {FILE}. Commit that file: scans and audits in this directory obey it.", count(new.len(), "hold"));
+            eprintln!("Accepted {} in {FILE}. Commit that file: scans and audits in this directory obey it.", count(new.len(), noun));
             accepted.add(&Vec::from_iter(new))?;
         }
         Ok(accepted)

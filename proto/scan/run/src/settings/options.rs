@@ -32,6 +32,9 @@ pub struct ScanOptions {
     /// Accept all holds that would expire anyway, in `.quorate-accepted`
     #[arg(long, conflicts_with = "against")]
     pub(crate) accept_holds: bool,
+    /// Accept all findings of a reviewed report, by the ID at its end
+    #[arg(long, value_name = "ID", conflicts_with_all = ["against", "accept", "accept_holds"])]
+    pub(crate) accept_all: Option<String>,
     /// Ignore `quorate.toml` and the dates of the project's commits
     #[arg(long)]
     pub(crate) no_config: bool,
@@ -98,6 +101,7 @@ impl ScanOptions {
             audit,
             accept: Vec::new(),
             accept_holds: false,
+            accept_all: None,
             no_config: true,
             jobs: None,
             time_limit: FIXED_TIME_LIMIT,

@@ -168,15 +168,16 @@ fn style(template: &str) -> ProgressStyle {
     ProgressStyle::with_template(template).expect("a constant template")
 }
 
-/// Estimates the remaining time from the average speed so far, as text. Returns an empty string until the first package has finished.
+/// Estimates the remaining time from the average speed so far, as text. Returns an empty string if there is no useful estimate.
 fn time_left(elapsed: Duration, done: u64, all: u64) -> String {
     if done == 0 {
         return String::new();
     }
     match elapsed.as_secs() * (all - done) / done {
         _ if done == all => "done".to_owned(),
-        0..60 => "less than a minute left".to_owned(),
-        seconds @ 60..7200 => format!("about {} min left", seconds.div_ceil(60)),
+        // The last packages are the slowest, so the average says little about them.
+        0..120 => String::new(),
+        seconds @ 120..7200 => format!("about {} min left", seconds.div_ceil(60)),
         seconds => format!("about {} h left", seconds.div_ceil(3600)),
     }
 }
@@ -204,7 +205,7 @@ mod tests {
     fn the_time_left_follows_from_what_is_done() {
         let left = |minutes: u64, done| time_left(Duration::from_secs(60 * minutes), done, 40);
         assert_eq!(left(1, 0), "");
-        assert_eq!(left(1, 39), "less than a minute left");
+        assert_eq!(left(1, 39), "");
         assert_eq!(left(10, 10), "about 30 min left");
         assert_eq!(left(60, 4), "about 9 h left");
         assert_eq!(left(60, 40), "done");

@@ -90,7 +90,7 @@ impl ActionRepository<'_> {
         }
         let checked = CheckedRelease { published: &own, checks: query.checks, signals: query.signals };
         let files = changed_files(checked, [base.as_ref().map(|_| &earlier), None], query.diffs_max);
-        Ok(ReleaseChanges { base: base.map(|(version, _)| version), unchecked_since: None, files })
+        Ok(ReleaseChanges { base: base.map(|(version, _)| version), unchecked_since: None, files, unchecked: Vec::new() })
     }
 
     /// Returns the first of `versions` whose commit the git host still has, with the files of that commit.
@@ -105,7 +105,7 @@ impl ActionRepository<'_> {
     }
 
     /// Returns the commit of a base. A version tag means its remembered commit, because a moved one may have the payload too.
-    fn base_commit(&self, version: &str) -> Option<CommitId> {
+    pub(super) fn base_commit(&self, version: &str) -> Option<CommitId> {
         self.tags.remembered().get(version).cloned().or_else(|| Some(self.target_of(version)?.0))
     }
 }

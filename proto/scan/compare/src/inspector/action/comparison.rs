@@ -10,8 +10,9 @@ use quorate_proto::{ArtifactId, FileName, Purl};
 use quorate_rules::judge::case::{Case, Code, FileForm, RebuildFacts, Signals, Unexplained};
 use quorate_rules::judge::source_status::{CommitMatch, CommitPresence, SourceStatus};
 use quorate_rules::judge::{Judgement, judge};
+use quorate_rules::releases::SETTLED;
 use quorate_rules::report::draft::AccountDraft;
-use quorate_rules::signals::{Observations, detect};
+use quorate_rules::signals::{Observations, detect, merged};
 use quorate_rules::upgrade::checks::FileChecks;
 
 use super::repository::ActionRepository;
@@ -26,6 +27,8 @@ use crate::source::Candidate;
 
 /// The most earlier releases that are read in order to find one that has the action.
 const EARLIER_MAX: usize = 3;
+/// The most earlier releases whose dates are read in order to find one that is not recent.
+const RECENT_MAX: usize = 16;
 
 /// Everything that is known about an action's release before the judge is asked.
 #[derive(Debug)]
@@ -87,7 +90,13 @@ impl ActionRepository<'_> {
         };
 
         let history = Box::pin(self.history(&located, &release, previous.as_ref())).await?;
-        let record = detect(Observations::Action(&history));
+        let mut record = detect(Observations::Action(&history));
+        if let Some(previous) = previous.as_ref().filter(|_| located.moved.is_none()) {
+            for base in Box::pin(self.older_bases(&release, previous)).await? {
+                let since_base = Box::pin(self.history(&located, &release, Some(&base))).await?;
+                record = merged(record, detect(Observations::Action(&since_base)).departures);
+            }
+        }
 
         let status = SourceStatus {
             predecessor: previous.as_ref().map(|_| CommitMatch::Versioned),
@@ -110,7 +119,7 @@ impl ActionRepository<'_> {
         Ok(ActionComparison { artifact: located.artifact, registry, case, draft, release: Some(release), previous, reason: String::new() })
     }
 
-    /// Describes a pinned commit that no branch or tag has. Its files are not fetched, because anybody can have made it.
+    /// Describes a pinned commit that no branch or tag has. Its files are not read, because anybody can have made it.
     async fn without_commit(&self, located: &Located) -> Result<ActionComparison, InspectError> {
         let Located { commit, .. } = located;
         let address = self.name.repository_url();
@@ -150,6 +159,37 @@ impl ActionRepository<'_> {
             }
         }
         Ok(None)
+    }
+
+    /// Returns further releases to compare with, so that a second release cannot make the change of the `previous` one look usual.
+    ///
+    /// These are the commit that the project has used, and the nearest release that was committed 14 days earlier. Anybody can set the
+    /// date of a commit, so these comparisons only add signals.
+    async fn older_bases(&self, own: &ActionRelease, previous: &ActionRelease) -> Result<Vec<ActionRelease>, InspectError> {
+        let is_recent = |time: Option<i64>| {
+            time.zip(own.candidate.time).is_some_and(|(its, own)| own.saturating_sub(its) < SETTLED.as_secs().cast_signed())
+        };
+        let mut bases = Vec::new();
+        if is_recent(previous.candidate.time) {
+            for (tag, commit) in self.tags.earlier(VersionTag::of(&own.version), &own.commit).into_iter().skip(1).take(RECENT_MAX) {
+                let time = self.revisions.fetched(commit.as_str()).await?.map(|commit| commit.committed_at);
+                bases = vec![(tag, commit.clone())];
+                if !is_recent(time) {
+                    break;
+                }
+            }
+        }
+        bases.extend(self.inspector.pinned.as_deref().and_then(|pinned| Some((pinned, self.base_commit(pinned)?))));
+        let mut releases: Vec<ActionRelease> = Vec::new();
+        for (version, commit) in bases {
+            if releases.iter().chain([own, previous]).all(|known| known.commit != commit) {
+                match Box::pin(self.release(version, &commit, None)).await {
+                    Err(InspectError::Action { .. }) => {}
+                    release => releases.push(release?),
+                }
+            }
+        }
+        Ok(releases)
     }
 
     async fn release(&self, version: &str, commit: &CommitId, previous: Option<&ActionCode>) -> Result<ActionRelease, InspectError> {

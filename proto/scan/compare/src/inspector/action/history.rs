@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use quorate_rules::actions::code::{BranchChanges, CONTENT_BYTES_MAX};
 use quorate_rules::signals::action::{ActionHistory, Files};
+use quorate_rules::signals::hidden_code;
 
 use super::repository::ActionRepository;
 use super::resolve::Located;
@@ -14,6 +15,8 @@ use crate::repository::{Entry, EntryKind};
 
 /// The most changed generated files that are read. Further ones count as changed in more than their versions.
 const GENERATED_MAX: usize = 16;
+/// The most changed source files that are in memory together.
+const SOURCES_AT_ONCE: usize = 256;
 
 impl ActionRepository<'_> {
     /// Collects what the rules for risk signals need to know about a release.
@@ -30,9 +33,13 @@ impl ActionRepository<'_> {
         history.has_left_branches = !is_on_branch && !self.only_adds_output(release).await?;
         let Some(previous) = previous.filter(|_| located.moved.is_none()) else { return Ok(history) };
 
-        let upstream = self.revisions.upstream().await.map_err(|unread| unread.error)?;
-        let descent = upstream.descent(released(release), &[released(previous)], "").await?;
-        history.add_commits(&descent.facts(), is_on_branch);
+        match self.revisions.upstream().await {
+            Ok(upstream) => {
+                history.add_commits(&upstream.descent(released(release), &[released(previous)], "").await?.facts(), is_on_branch);
+            }
+            Err(unread) if unread.is_oversized => history.add_oversized_history(),
+            Err(unread) => return Err(unread.error.into()),
+        }
         history.add_entry_points(&previous.definition, &release.definition);
         // A bundle has the capabilities of all its dependencies, so only actions without one are compared.
         if previous.code.generated.is_empty() {
@@ -40,7 +47,15 @@ impl ActionRepository<'_> {
             history.add_capabilities(&self.files(previous.code.runs.iter().collect()).await?, &self.files(sources).await?);
         }
         let earlier: BTreeSet<_> = previous.entries.iter().map(|file| (&file.path, &file.id)).collect();
-        let changed: Vec<_> = release.code.generated.iter().filter(|file| !earlier.contains(&(&file.path, &file.id))).collect();
+        let is_changed = |file: &&Entry| !earlier.contains(&(&file.path, &file.id));
+        // Generated files are left out, because nobody reviews them and a rebuild makes them from the sources.
+        let generated: BTreeSet<_> = release.code.generated.iter().map(|file| &file.path).collect();
+        let is_source = |file: &&Entry| hidden_code::is_searched(&file.path) && !generated.contains(&file.path);
+        let sources: Vec<_> = release.entries.iter().filter(is_changed).filter(is_source).collect();
+        for some in sources.chunks(SOURCES_AT_ONCE) {
+            history.add_hidden_code(&self.files(some.to_vec()).await?);
+        }
+        let changed: Vec<_> = release.code.generated.iter().filter(is_changed).collect();
         if !changed.is_empty() && self.differs_only_in_output(release, &previous.entries).await? {
             let mut own = self.files(changed.iter().copied().take(GENERATED_MAX).collect()).await?;
             let counterparts = self.files(previous.entries.iter().filter(|file| own.contains_key(file.path.as_str())).collect()).await?;

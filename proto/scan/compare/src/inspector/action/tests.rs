@@ -277,12 +277,12 @@ async fn a_release_on_no_branch_may_add_its_bundle_but_not_change_its_source() {
         action.git(&["reset", "--quiet", "--hard", &source]);
         let orphan = action.git(&["commit-tree", "-m", "Release", "v1.1.0^{tree}"]);
         action.publish("v1.4.0", &orphan);
-        // The bundles of v1.1.0 and v1.3.0 have changed since the previous release, although their sources have not.
+        // The bundles of v1.1.0, v1.3.0 and v1.4.0 have changed since a recent release, although their sources have not.
         for (version, expected) in [
             ("v1.1.0", &[DepartureKind::NewWords][..]),
             ("v1.2.0", &[DepartureKind::OffBranch]),
             ("v1.3.0", &[DepartureKind::OffBranch, DepartureKind::NewWords]),
-            ("v1.4.0", &[DepartureKind::OffBranch]),
+            ("v1.4.0", &[DepartureKind::OffBranch, DepartureKind::NewWords]),
         ] {
             assert_eq!(signals(&machine.inspect(&format!("acme/greet@{version}")).await), expected, "{version}");
         }

@@ -8,7 +8,7 @@ use quorate_rules::contents::file_kinds::{extension, is_inert};
 use quorate_rules::releases::SETTLED;
 use quorate_rules::signals::capability::{Capability, used_by};
 use quorate_rules::signals::go::{Additions, GoModule, ModuleCommit, ModuleHistory, ModuleManifests, ModuleTag};
-use quorate_rules::signals::{Observations, detect};
+use quorate_rules::signals::{Observations, detect, hidden_code};
 
 use super::archive::{Archive, File};
 use super::files::MANIFEST;
@@ -93,7 +93,11 @@ impl Past<'_> {
             History::Unavailable(history) => return Ok(self.detect(ModuleCommit::Found { tag, history })),
         };
         let capabilities = new_capabilities.iter().map(|found| (found.capability, found.path.clone())).collect();
-        let history = ModuleHistory::Read { commits: changes.descent.facts(), additions: Additions { capabilities, young_dependencies } };
+        let touched: BTreeSet<_> = changes.files.iter().map(|file| &file.path).collect();
+        let published = own.files.iter().filter(|(_, entry, _)| touched.contains(&entry.path)).filter_map(|(.., file)| *file);
+        let additions =
+            Additions { capabilities, young_dependencies, hidden_code: hidden_code_in(published, search.archive, search.module) };
+        let history = ModuleHistory::Read { commits: changes.descent.facts(), additions };
         let mut record = self.detect(ModuleCommit::Found { tag, history });
         for signal in &mut record.departures {
             changes.name_commit(signal, &new_capabilities).await?;
@@ -149,7 +153,9 @@ impl Past<'_> {
         let previous_manifest = previous.manifest(&nearest.module).unwrap_or_default();
         let manifests = [previous_manifest.as_str(), self.manifests.packed.as_deref().unwrap_or_default()];
         let young_dependencies = self.modules.young_requirements(self.listing, manifests, self.at).await?;
-        Ok(ModuleHistory::Oversized(Additions { capabilities: capabilities.into_iter().collect(), young_dependencies }))
+        // Without git, it is not known which files have changed.
+        let hidden_code = hidden_code_in(archive.files.iter(), archive, &self.listing.module);
+        Ok(ModuleHistory::Oversized(Additions { capabilities: capabilities.into_iter().collect(), young_dependencies, hidden_code }))
     }
 
     /// Returns the direct dependencies that were added to `go.mod` since the previous version and were less than 30 days old at the time of
@@ -303,6 +309,12 @@ fn capabilities_in(archive: &Archive, module: &Module) -> BTreeMap<Capability, S
         found.extend(used_by(path, &archive.content(file)).into_keys().map(|capability| (capability, path.to_owned())));
     }
     found
+}
+
+fn hidden_code_in<'a>(files: impl Iterator<Item = &'a File>, archive: &Archive, module: &Module) -> Vec<Departure> {
+    let prefix = module.prefix();
+    let searched = files.filter(|file| hidden_code::is_searched(&file.name));
+    searched.filter_map(|file| hidden_code::signal(file.name.trim_start_matches(&prefix), &archive.content(file))).collect()
 }
 
 fn is_go(path: &str) -> bool {

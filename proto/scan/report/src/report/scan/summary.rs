@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use quorate_proto::track_record::DepartureKind;
 
 use super::{Decision, Scanned};
+use crate::advice::findings_id;
 use crate::assessment::{CodeEvidence, OsvCheck, Prose};
 use crate::report::{Report, Since};
 use crate::state::RowState;
@@ -32,6 +33,9 @@ impl<'a> Summary<'a> {
             }
             _ if all == 0 && !self.private().is_empty() => Prose::new("No package was checked."),
             _ if all == 0 => Prose::new("No package needs a check."),
+            Some(_) if self.packages.iter().any(|package| package.assessment.package.is_none()) => {
+                Prose::new(format!("{}: {}.", count(all, "change"), parts.join(", ")))
+            }
             Some(_) => Prose::new(format!("{}: {}.", count(all, "upgrade"), parts.join(", "))),
             None => Prose::new(format!("{}: {}.", count(all, "package"), parts.join(", "))),
         }
@@ -71,12 +75,17 @@ impl<'a> Summary<'a> {
         let expiring: Vec<_> = self.with(Decision::Hold).filter_map(|package| package.assessment.hold_ends).collect();
         let is_off_branch = |package: Scanned<'_>| package.assessment.signals.iter().any(|signal| signal.kind == DepartureKind::OffBranch);
         let failed = Prose::new("Scan failed.");
+        let stopped = self.packages.iter().filter(|package| package.status.stops());
+        let commands: Vec<_> = stopped.filter_map(|package| package.row.review.as_ref()?.accept.clone()).collect();
         match expiring.iter().max() {
             _ if self.report.exit == 0 => Prose::new("Scan passed."),
             // A commit on no branch may come from a fork, so nobody should be invited to accept it together with the other holds.
             Some(_) if self.with(Decision::Hold).any(is_off_branch) => {
                 failed.then(" Review each commit that is on no branch, because it may come from a fork.")
             }
+            _ if self.report.since.is_none() && commands.len() > expiring.len().max(1) => failed
+                .then(format!(" To accept all {} after a review, run the same command with ", count(commands.len(), "finding")))
+                .quoting(format!("--accept-all={}", findings_id(commands.into_iter()))),
             Some(_) if self.report.since.is_none() && self.packages.len() > 1 => {
                 let holds = count(expiring.len(), "hold");
                 failed

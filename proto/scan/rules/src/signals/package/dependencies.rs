@@ -16,6 +16,8 @@ pub struct DependencyFacts {
     pub age: NameAge,
     /// What runs automatically once the dependency is installed, such as `postinstall` or `demo.pth`.
     pub install_scripts: Vec<String>,
+    /// Whether the release's commit has the dependency's manifest too.
+    pub is_in_commit: bool,
 }
 
 impl<'a> ReleaseComparison<'a> {
@@ -46,7 +48,13 @@ impl<'a> ReleaseComparison<'a> {
                 Some(NameAge::Undated) => false,
                 Some(NameAge::Unlisted) | None => true,
             };
-            found.extend(is_young.then(|| Departure::new(weight, DepartureKind::YoungDependency).about(&dependency.name)));
+            // Whoever can commit the dependency could have committed its code to this package, and the dependency is checked itself.
+            let is_split_off = facts.is_some_and(|facts| facts.is_in_commit && facts.age != NameAge::Unlisted)
+                && weight == Weight::Notable
+                && !self.is_off_branch;
+            found.extend(
+                (is_young && !is_split_off).then(|| Departure::new(weight, DepartureKind::YoungDependency).about(&dependency.name)),
+            );
             for script in facts.iter().flat_map(|facts| &facts.install_scripts) {
                 let subject = dependency_script(&dependency.name, script);
                 found.push(Departure::new(Weight::Notable, DepartureKind::DependencyScript).about(&subject));

@@ -14,6 +14,7 @@ use crate::origins::generated::{Generated, Known};
 use crate::releases::counterparts::Counterpart;
 use crate::releases::habits::Habits;
 use crate::releases::source_changes::SourceChanges;
+use crate::signals::hidden_code;
 use crate::signals::subject::changed_script;
 
 impl<'a> ReleaseComparison<'a> {
@@ -21,6 +22,8 @@ impl<'a> ReleaseComparison<'a> {
         let mut found = self.new_hooks();
         found.extend(self.changed_install_files());
         found.extend(self.of_registry_entry());
+        let changed = self.evidence.published.members.iter().filter(|member| !self.nearest.has(member));
+        found.extend(changed.filter_map(|member| hidden_code::signal(&member.path, member.content())));
         if let Some(usual) = self.nearest.habits() {
             found.extend(self.new_capabilities(usual));
             found.extend(self.of_form(usual).into_iter().filter(|_| self.backing != Backing::Rebuild));
@@ -325,6 +328,17 @@ mod tests {
     }
 
     #[test]
+    fn hidden_code_is_a_signal_in_a_changed_file_even_if_it_is_committed() {
+        let hidden = format!("done();{}run();", " ".repeat(300));
+        let release = |version, text| {
+            let files = [("index.js", text)];
+            Release::npm(version, &json!({}), &files).with_commit(&json!({}), &files)
+        };
+        assert_eq!(release("7.1.0", &hidden).after(&release("7.0.0", "done();")), "Notable HiddenCode index.js");
+        assert_eq!(release("7.1.0", &hidden).after(&release("7.0.0", &hidden)), "");
+    }
+
+    #[test]
     fn a_changed_file_is_a_signal_if_an_install_script_runs_it() {
         for (command, setup, changed, is_run) in [
             ("node setup.js", "", "setup.js", true),
@@ -395,7 +409,7 @@ mod tests {
 
     fn facts(age_days: i64, install_scripts: &[&str]) -> DependencyFacts {
         let install_scripts = install_scripts.iter().map(|script| (*script).to_owned()).collect();
-        DependencyFacts { age: NameAge::Since(day(UPLOAD_DAY - age_days)), install_scripts }
+        DependencyFacts { age: NameAge::Since(day(UPLOAD_DAY - age_days)), install_scripts, is_in_commit: false }
     }
 
     #[test]

@@ -89,13 +89,19 @@ impl References {
         self.0.get(&Question::of(entry.action()?)?)
     }
 
-    pub(super) fn resolution(&self, entry: &Entry) -> Option<&Resolution> {
+    pub(crate) fn resolution(&self, entry: &Entry) -> Option<&Resolution> {
         Some(&self.answer(entry)?.as_ref().ok()?.resolution)
     }
 
     /// Returns why an action could not be resolved. What such an action uses is not known.
     pub(crate) fn failure(&self, entry: &Entry) -> Option<&Failure> {
         self.answer(entry)?.as_ref().err()
+    }
+
+    /// Returns whether an action's tag has moved in a way that is not permitted, or could not be resolved.
+    pub(crate) fn may_have_moved(&self, entry: &Entry) -> bool {
+        let has_moved = |answer: &Answer| answer.resolution.moved.is_some() || answer.moved_in_network.is_some();
+        self.answer(entry).is_some_and(|answer| answer.as_ref().map_or(true, has_moved))
     }
 
     /// Returns the commit that an action's tag pointed to before it moved.

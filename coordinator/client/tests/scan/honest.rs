@@ -1,0 +1,126 @@
+//! Oddities of honest releases, and the advice that a project gets on its first day.
+
+use quorate_tests::project::{INJECTED, Lock, Pin, World};
+use quorate_tests::releases::{committed, git};
+use serde_json::{Value, json};
+
+use crate::{first_package, scan};
+
+const CODE: &str = "reviewed();\n";
+/// Code that can load any file, so that nothing shows a file to be unused.
+const LOADER: &str = "require(process.argv[2]);\n";
+
+fn files(files: &[(&str, &str)]) -> Vec<(String, String)> {
+    files.iter().map(|(path, text)| ((*path).to_owned(), (*text).to_owned())).collect()
+}
+
+/// Returns a project that has committed `bravo` 1.0.0 with this code.
+fn pinning(code: &str) -> World {
+    let mut world = World::new(Lock::Npm);
+    world.tag("bravo", "1.0.0", code, 700);
+    let base = world.upload("bravo", "1.0.0", code, 700);
+    world.pin(&[base]);
+    world
+}
+
+/// Tags `bravo`, and publishes it with further files that its commit lacks.
+fn release(world: &mut World, version: &'static str, code: &str, added: &[(&str, &str)], days: i64) -> Pin {
+    world.tag("bravo", version, code, days);
+    world.upload_with("bravo", version, code, &files(added), days)
+}
+
+fn status(world: &World) -> Value {
+    first_package(world, &[]).1["status"].take()
+}
+
+#[test]
+fn a_file_that_cannot_run_is_held_only_for_a_short_time() {
+    let settings = (".assistant/settings.json", "{}");
+    let declarations = ("extra.d.ts", "export declare const extra: number;\n");
+    for (file, days, expected) in [
+        (settings, 1, "hold"),
+        (settings, 3, "pass"),
+        (declarations, 1, "hold"),
+        (declarations, 3, "pass"),
+        (("extra.js", INJECTED), 3, "fail"),
+    ] {
+        let mut world = pinning(LOADER);
+        let pin = release(&mut world, "1.1.0", LOADER, &[file], days);
+        world.pin(&[pin]);
+        assert_eq!(status(&world), expected, "{file:?} after {days} days");
+    }
+}
+
+#[test]
+fn a_file_that_is_no_longer_committed_passes_if_git_ignores_its_whole_path() {
+    for (ignored, expected) in [("/out/extra.js", "pass"), ("/other/out/extra.js", "fail")] {
+        let mut world = World::new(Lock::Npm);
+        let repository = world.path("forge/bravo");
+        committed(&repository, &[("out/extra.js", "one();\n"), ("other/out/extra.js", "other();\n")], 702);
+        let base = release(&mut world, "1.0.0", LOADER, &[("out/extra.js", "one();\n")], 700);
+        world.pin(&[base]);
+        git(&repository, &["rm", "--quiet", "out/extra.js"]);
+        committed(&repository, &[(".gitignore", ignored)], 200);
+        let pin = release(&mut world, "1.1.0", LOADER, &[("out/extra.js", "two();\n")], 100);
+        world.pin(&[pin]);
+        assert_eq!(status(&world), expected, "{ignored}");
+    }
+}
+
+#[test]
+fn a_new_repository_of_the_same_owner_that_has_no_mirror_is_an_error() {
+    let mut world = pinning(CODE);
+    let manifest = json!({ "name": "bravo", "version": "1.1.0", "repository": "https://github.com/example/bravo-next" }).to_string();
+    let pin = world.upload_with("bravo", "1.1.0", "changed();\n", &files(&[("package.json", &manifest)]), 30);
+    world.pin(&[pin]);
+    assert_eq!(status(&world), "error");
+}
+
+#[test]
+fn a_package_that_is_split_off_needs_only_a_short_hold_if_the_commit_has_it() {
+    for (published, is_held) in [(CODE, false), (INJECTED, true)] {
+        let mut world = pinning(CODE);
+        let manifest = |name: &str, dependencies: Value| {
+            json!({ "name": name, "version": "1.1.0", "repository": "https://github.com/example/bravo", "dependencies": dependencies })
+                .to_string()
+        };
+        let [parent, core] = [manifest("bravo", json!({ "core": "1.1.0" })), manifest("core", json!({}))];
+        let repository = world.path("forge/bravo");
+        committed(&repository, &[("package.json", parent.as_str()), ("core/package.json", &core), ("core/index.js", CODE)], 4);
+        git(&repository, &["tag", "v1.1.0"]);
+        let core = world.upload_with("core", "1.1.0", published, &files(&[("package.json", &core)]), 3);
+        let parent = world.upload_with("bravo", "1.1.0", CODE, &files(&[("package.json", &parent)]), 3);
+        world.pin(&[parent, core]);
+        let (exit, screen, notes) = scan(&world, &[]);
+        assert_eq!(exit != Some(0), is_held, "{screen}{notes}");
+    }
+}
+
+#[test]
+fn a_release_that_is_over_a_year_old_fails_without_the_advice_to_rotate_credentials() {
+    for (days, is_old) in [(400, true), (300, false)] {
+        let mut world = pinning(CODE);
+        world.tag("bravo", "1.1.0", CODE, days);
+        let pin = world.upload("bravo", "1.1.0", INJECTED, days);
+        world.pin(&[pin]);
+        let (code, screen, _) = scan(&world, &[]);
+        assert_eq!((code, screen.contains("packaging mistake"), screen.contains("rotate")), (Some(1), is_old, !is_old), "{screen}");
+    }
+}
+
+#[test]
+fn one_step_accepts_all_findings_of_the_report_that_was_reviewed() {
+    let (mut world, mut pins) = World::upgraded(Lock::Npm);
+    world.tag("alpha", "1.2.1", CODE, 2);
+    pins[0] = world.upload("alpha", "1.2.1", INJECTED, 2);
+    world.hijack(&mut pins);
+    let (_, screen, _) = scan(&world, &[]);
+    let option = screen.split_whitespace().find(|word| word.starts_with("--accept-all=")).unwrap_or_else(|| panic!("{screen}"));
+
+    world.pin(&pins[..1]);
+    let (code, _, notes) = scan(&world, &[option]);
+    assert!(code == Some(2) && notes.contains("nothing was accepted"), "{notes}");
+    world.pin(&pins);
+    assert_eq!(scan(&world, &[option]).0, Some(0));
+    assert_eq!(scan(&world, &[]).0, Some(0));
+}
