@@ -35,7 +35,10 @@ fn the_settings_exclude_paths_and_the_report_counts_them() {
     world.write("project/quorate.toml", "exclude = ['/tests/fixtures']\n");
     for directory in ["project", "project/tests"] {
         let (code, screen, notes) = scan_in(&world, directory, &[]);
-        assert!(code == Some(0) && screen.contains("Skipped: 2 dependency files that quorate.toml excludes."), "{screen}{notes}");
+        assert!(
+            code == Some(0) && screen.contains("Skipped: 2 dependency files in vendored packages or excluded by quorate.toml."),
+            "{screen}{notes}"
+        );
     }
     let report: Value = serde_json::from_str(&scan(&world, &["--format=json"]).1).unwrap();
     assert_eq!(report["excludedFiles"], 2);
@@ -56,4 +59,29 @@ fn a_reviewer_accepts_a_changed_setting_only_with_its_content() {
     assert!(code == Some(0) && screen.contains("Newly accepted"), "{screen}{notes}");
     world.write("project/.npmrc", "node-options=--require ./other.js\n");
     assert_eq!(scan_changes(&world, &[]).0, Some(3));
+}
+
+#[test]
+fn the_manifest_of_a_vendored_package_is_not_the_project_s_own() {
+    let manifest = ("vendor/widget/package.json", r#"{"dependencies": {"other": "1"}}"#);
+    let damaged = ("vendor/widget/Cargo.lock", "[");
+    for (files, passes) in [
+        (&[manifest][..], true),
+        (&[manifest, ("vendor/widget/package-lock.json", r#"{"lockfileVersion": 3, "packages": {}}"#)], false),
+        (&[manifest, ("package.json", r#"{"workspaces": ["vendor/*"]}"#)], false),
+        (&[damaged, ("vendor/widget/.cargo-checksum.json", "{}")], false),
+        (
+            &[
+                damaged,
+                ("vendor/widget/.cargo-checksum.json", "{}"),
+                ("Cargo.lock", "version = 3\n[[package]]\nname = 'app'\nversion = '1.0.0'"),
+            ],
+            true,
+        ),
+    ] {
+        let (world, _) = World::upgraded(Lock::Npm);
+        committed(&world.path("project"), files, 1);
+        let (code, screen, notes) = scan(&world, &["--since=HEAD^"]);
+        assert_eq!(code == Some(0), passes, "{files:?}: {screen}{notes}");
+    }
 }

@@ -194,11 +194,13 @@ impl Root {
         let others = found.iter().filter(|path| kind(path).is_some() || !has_known_name(path));
         let mut files = sorted_out(&others.cloned().collect(), open, &self.boundary);
         files.extend(found.iter().filter_map(|path| Some(self.with_actions(path, Origin::Found, self.action_file(path)?))));
-        let excluded = files.extract_if(.., |file| self.exclusion.matches(&self.path, &file.path)).count();
+        let is_excluded =
+            |file: &File| self.exclusion.matches(&self.path, &file.path) || self.exclusion.is_vendored(&self.path, &file.path, found, open);
+        let excluded = files.extract_if(.., |file| is_excluded(file)).count();
         let is_compared =
             |path: &&PathBuf| is_settings_file(path) || is_searched_lock(path) || matches!(kind(path), Some(Kind::Manifest(_)));
         let compared = found.iter().filter(|path| self.is_for_changes && is_compared(path)).map(|path| self.file_at(path.clone()));
-        let (mut excluded_manifests, compared): (Vec<_>, _) = compared.partition(|file| self.exclusion.matches(&self.path, &file.path));
+        let (mut excluded_manifests, compared): (Vec<_>, _) = compared.partition(is_excluded);
         excluded_manifests.retain(|file| matches!(kind(&file.path), Some(Kind::Manifest(_))));
         Found { files, compared, excluded_manifests, excluded, ..Found::default() }
     }

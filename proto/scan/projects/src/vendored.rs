@@ -19,7 +19,7 @@ use crate::tracked::Tracked;
 use crate::{Search, SearchError, open_regular};
 
 /// The directories in which each child is a copy of a package.
-const VENDOR_DIRECTORIES: [&str; 12] = [
+pub(crate) const VENDOR_DIRECTORIES: [&str; 12] = [
     "node_modules",
     "compiled",
     "site-packages",

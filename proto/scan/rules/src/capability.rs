@@ -10,6 +10,7 @@ use memchr::memmem;
 use serde::{Deserialize, Serialize};
 
 use crate::contents::file_kinds::{extension, file_name};
+use crate::syntax::is_declarations_only;
 
 /// A security-relevant operation that code can perform.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -77,8 +78,8 @@ const CLASS: Patterns = [
 /// The names of directories, such as `tests`, whose code is not run by the users of a package.
 const ASIDE: [&str; 11] =
     ["test", "tests", "__tests__", "testdata", "example", "examples", "_examples", "doc", "docs", "benches", "benchmarks"];
-/// Substrings that mark a file name as that of a test or a type declaration.
-const ASIDE_NAMES: [&str; 7] = ["_test.", ".test.", ".spec.", "conftest.", ".d.ts", ".d.mts", ".d.cts"];
+/// Substrings that mark a file name as that of a test.
+const ASIDE_NAMES: [&str; 4] = ["_test.", ".test.", ".spec.", "conftest."];
 /// How many bytes before a match are searched for the start of a comment.
 const LINE_BYTES_MAX: usize = 200;
 
@@ -151,7 +152,7 @@ pub(crate) fn aside_marker(path: &str) -> Option<&str> {
     let has_folders = !matches!(extension(path), "class" | "java");
     let name = file_name(path);
     let folder = path.split('/').rev().skip(1).filter(|folder| has_folders && ASIDE.contains(folder)).last();
-    let is_named_so = name.starts_with("test_") || ASIDE_NAMES.iter().any(|part| name.contains(part));
+    let is_named_so = name.starts_with("test_") || ASIDE_NAMES.iter().any(|part| name.contains(part)) || is_declarations_only(path, b"");
     let stem = name.rsplit_once('.').map_or(name, |(stem, _)| stem);
     folder.or(path.contains("src/test/").then_some("test")).or(is_named_so.then_some(stem))
 }

@@ -23,6 +23,8 @@ pub use bundles::{has_new_code, is_same_bundle};
 pub(crate) use versions::has_only_constants;
 pub use versions::{VersionChange, differs_only_in_version, is_version_file};
 
+/// The endings of type declarations, and of the type tests of tsd, Vitest and `TSTyche`.
+const FOR_TYPE_CHECKERS: [&str; 8] = [".d.ts", ".d.mts", ".d.cts", ".pyi", ".flow", ".test-d.ts", ".spec-d.ts", ".tst.ts"];
 /// The limits for a file from which facts are read.
 const FOR_FACTS: Limits = Limits { bytes: 512 << 10, work: 8 << 20 };
 /// The limits for a bundle, and for a file that is formatted for display.
@@ -95,12 +97,17 @@ impl Language {
     }
 }
 
-/// Returns whether a file's name marks it as type declarations, which only type checkers read.
+/// Returns a file's code without comments and docstrings. Returns `None` if it does not parse, or if it may run those as code.
+pub(crate) fn without_comments(path: &str, content: &[u8]) -> Option<String> {
+    Language::of(path, content)?.references(content).filter(|parsed| !parsed.evaluates).map(|parsed| parsed.code)
+}
+
+/// Returns whether a file's name marks it as type declarations or as a test of types, which only type checkers read.
 ///
 /// Such a file still runs if code or a manifest loads it by its full name.
 /// [`Contents::inert_files`](crate::contents::Contents::inert_files) checks that too.
 pub fn is_declarations_only(path: &str, content: &[u8]) -> bool {
-    let is_named_so = [".d.ts", ".d.mts", ".d.cts", ".pyi", ".flow"].iter().any(|ending| file_name(path).ends_with(ending));
+    let is_named_so = FOR_TYPE_CHECKERS.iter().any(|ending| file_name(path).ends_with(ending));
     is_named_so && shebang(content).is_none() && !is_compiled(path, content)
 }
 

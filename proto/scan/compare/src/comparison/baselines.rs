@@ -23,7 +23,7 @@ impl<'a> CachedBaseline<'a> {
         let key =
             format!("{:?}", (env!("CARGO_PKG_VERSION"), &release.package, &release.file, release.digest, &source.commit, directory, lacks));
         let user = quorate_registries::owner::user_id();
-        Self { cache, name: format!("baseline-5-{user}-{}", Digest::of(key.as_bytes()).to_hex()) }
+        Self { cache, name: format!("baseline-6-{user}-{}", Digest::of(key.as_bytes()).to_hex()) }
     }
 
     pub(super) fn read(&self) -> Option<Baseline> {

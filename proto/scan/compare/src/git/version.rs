@@ -24,7 +24,7 @@ impl VersionRule {
     /// Returns whether `text` denotes the same version as `version`.
     ///
     /// Leading zeros are accepted, because tags of calendar versions have them (`2024.07.04`). A pre-release is a different version
-    /// from its final release.
+    /// from its final release. `text` need not have the local suffix of `version`, such as `+cpu`, because only the build adds it.
     pub fn is_same(self, text: &str, version: &str) -> bool {
         if text == version {
             return true;
@@ -32,7 +32,7 @@ impl VersionRule {
         match self {
             Self::Pep440 => {
                 let parse = |text: &str| pep440_rs::Version::from_str(text).ok();
-                parse(text).is_some_and(|parsed| Some(parsed) == parse(version))
+                parse(text).zip(parse(version)).is_some_and(|(text, version)| text == version || text == version.without_local())
             }
             Self::Semver => semantic(text).is_some_and(|parsed| Some(parsed) == semantic(version)),
         }
@@ -77,6 +77,7 @@ mod tests {
         for (rule, text, version) in [
             (VersionRule::Pep440, "2024.07.04", "2024.7.4"),
             (VersionRule::Pep440, "1.0-rc.1", "1.0rc1"),
+            (VersionRule::Pep440, "2.1.0", "2.1.0+cpu"),
             (VersionRule::Semver, "2024.07.04", "2024.7.4"),
             (VersionRule::Semver, "1.2", "1.2.0"),
             (VersionRule::Semver, "1.2.3+linux", "1.2.3"),

@@ -28,6 +28,8 @@ use health::{Attempts, Health};
 
 /// The longest that a node's job waits for the backoff of a git host to end. If more time remains, its queue retries the job later.
 const GIT_WAIT_MAX: Duration = Duration::from_secs(10);
+/// How long the requests that are under way may at least go on after their host was closed. A success reopens the host.
+const CLOSING_GRACE: Duration = Duration::from_secs(5);
 
 static LIMITERS: Mutex<BTreeMap<(String, Service, Mode), Arc<Limiter>>> = Mutex::new(BTreeMap::new());
 /// The problems behind the failed requests of an interactive command, by the keys that [`HostProblem::file_under`] was given.
@@ -137,6 +139,11 @@ impl HostProblem {
         locked(&PROBLEMS).get(key).cloned()
     }
 
+    /// Returns whether the host is closed.
+    pub fn has_closed_host(&self) -> bool {
+        locked(&LIMITERS).values().filter_map(|limiter| limiter.closure()).any(|problem| problem.host == self.host)
+    }
+
     /// Returns whether the host is closed, and [`reopen_hosts`] would still leave it closed after `wait`.
     pub fn closes_host_for(&self, wait: Duration) -> bool {
         let then = Instant::now() + wait;
@@ -170,7 +177,11 @@ impl Limiter {
         let mut attempts = Attempts::default();
         loop {
             let permit = self.admit(url).await?;
-            let (cause, failed) = match attempt().await {
+            let ended = tokio::select! {
+                ended = attempt() => ended,
+                problem = self.abandoned(), if self.is_interactive => return Err(Unanswered::Closed(problem)),
+            };
+            let (cause, failed) = match ended {
                 Err(failed) if let Some(cause) = failed.cause() => (cause, failed),
                 answer => {
                     locked(&self.health).answered();
@@ -186,6 +197,22 @@ impl Limiter {
             drop(permit);
             tokio::time::sleep(wait).await;
         }
+    }
+
+    /// Completes once the host has been closed for a while, so that a request that hangs does not keep the command from ending.
+    async fn abandoned(&self) -> HostProblem {
+        loop {
+            let was_closed = self.closure().is_some();
+            tokio::time::sleep(CLOSING_GRACE).await;
+            if let Some(problem) = self.closure().filter(|_| was_closed) {
+                return problem;
+            }
+        }
+    }
+
+    /// Returns the problem that has closed the host, if it is closed.
+    fn closure(&self) -> Option<HostProblem> {
+        locked(&self.health).pause(Instant::now()).err()
     }
 
     /// Waits until a request for `url` may be sent. Only an interactive command limits its concurrent requests, and so gets a permit.
@@ -247,7 +274,7 @@ impl Limiter {
     }
 }
 
-/// Gives closed hosts another chance, except those that have asked for a longer wait or have only ever timed out.
+/// Gives closed hosts another chance, except those that have asked for a longer wait or have timed out.
 pub fn reopen_hosts() {
     for limiter in locked(&LIMITERS).values() {
         locked(&limiter.health).reopen(Instant::now());

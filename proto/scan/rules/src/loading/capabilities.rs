@@ -6,6 +6,7 @@
 #[cfg(test)]
 mod tests;
 
+use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 use quorate_proto::account::Effect;
@@ -14,7 +15,7 @@ use super::references::{self, Referrer, has_word};
 use crate::capability::{Capability, aside_marker, has_patterns, patterns_in};
 use crate::contents::file_kinds::{file_name, is_settings};
 use crate::contents::{Contents, Field, Loading, PackageFile, PackagingRules, Role};
-use crate::syntax::{Language, is_declarations_only};
+use crate::syntax::{Language, is_declarations_only, without_comments};
 
 /// The names of further auxiliary directories. They count only at the top of a package, and only if they are not Python packages.
 const TOP_DIRECTORIES: [&str; 4] = ["bench", "benchmark", "script", "scripts"];
@@ -43,7 +44,7 @@ impl<'a> Uses<'a> {
                 if layout.is_auxiliary(member) {
                     pending.push((capability, place));
                 } else {
-                    uses.main.entry(capability).or_insert(&member.path);
+                    add_first_use(&mut uses.main, capability, member);
                 }
             }
         }
@@ -57,10 +58,20 @@ impl<'a> Uses<'a> {
         if !pending.is_empty() {
             let unloaded = layout.unloaded();
             for (capability, place) in pending.into_iter().filter(|(_, place)| !unloaded.contains(place)) {
-                uses.auxiliary.entry(capability).or_insert(&published.members[place].path);
+                add_first_use(&mut uses.auxiliary, capability, &published.members[place]);
             }
         }
         uses
+    }
+}
+
+/// Records the first file that uses a capability, unless a parser shows that only its comments or docstrings mention it.
+fn add_first_use<'a>(uses: &mut BTreeMap<Capability, &'a str>, capability: Capability, member: &'a PackageFile) {
+    if let Entry::Vacant(first) = uses.entry(capability) {
+        let code = without_comments(&member.path, member.content());
+        if code.is_none_or(|code| patterns_in(&member.path, code.as_bytes()).contains_key(&capability)) {
+            first.insert(&member.path);
+        }
     }
 }
 

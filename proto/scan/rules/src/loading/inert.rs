@@ -151,7 +151,7 @@ impl Candidates {
             self.by_name.entry(key.to_owned()).or_default().push(place);
         }
         let needle = kind.or(name.get(..DOCUMENT_PREFIX_BYTES)).unwrap_or(name);
-        self.needles.insert(if short_name.is_some() { ".d" } else { needle }.to_owned());
+        self.needles.insert(short_name.and_then(|name| name.get(name.rfind('.')?..)).unwrap_or(needle).to_owned());
     }
 
     /// Returns the keys of `by_name` for the files that `member` may load as code.

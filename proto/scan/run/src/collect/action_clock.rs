@@ -1,6 +1,6 @@
 //! Finds the times by which the commits of a project's actions existed. Git has no time that a publisher cannot set.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_lockfile::Entry;
 use quorate_lockfile::actions::{ActionUse, UseTarget};
@@ -8,6 +8,8 @@ use quorate_lockfile::project::Item;
 use quorate_proto::{Digest, Timestamp};
 
 use super::network::Network;
+use crate::select::named::COMMAND_LINE;
+use crate::select::project::Project;
 
 /// Returns the digest that an action's clock and its acceptance belong to: that of its commit, or else that of the text of its image or path.
 pub(crate) fn digest(entry: &Entry) -> Option<Digest> {
@@ -32,14 +34,28 @@ pub(crate) fn known_since(
         if action.used_by().is_empty() {
             line_pinned_at = fixed_text(action).and_then(|text| first_pinned(item, text));
         }
-        // The project's line determines a nested action only if every link of the chain is a commit ID.
-        let is_fixed = fixed_text(action).is_some() && action.used_by().iter().all(|link| link.commit().is_some());
         let Some(digest) = digest(&item.entry) else { continue };
         let signed = item.entry.purl.as_ref().and_then(|package| network.public_since(package, digest));
         let earlier = times.get(&digest).copied();
-        times.extend([line_pinned_at.filter(|_| is_fixed), signed, earlier].into_iter().flatten().min().map(|time| (digest, time)));
+        times.extend([line_pinned_at.filter(|_| is_fixed(action)), signed, earlier].into_iter().flatten().min().map(|time| (digest, time)));
     }
     times
+}
+
+/// Returns the actions whose first sighting can start a cooldown: the project pins them, the user has named them, or their tag has just moved.
+///
+/// Any other action would be held again on each new machine, although the project may have run it for years.
+pub(crate) fn dated_by_sighting(project: &Project) -> BTreeSet<Digest> {
+    let has_moved =
+        |action: &ActionUse| action.used_by().iter().chain(action.reference()).any(|it| project.earlier_commits.contains_key(it));
+    let is_dated =
+        |item: &&Item| item.file == COMMAND_LINE || item.entry.action().is_some_and(|action| is_fixed(action) || has_moved(action));
+    project.items.iter().filter(is_dated).filter_map(|item| digest(&item.entry)).collect()
+}
+
+/// Returns whether the project's own line determines an action. For a nested one, every link of the chain must be a commit ID.
+fn is_fixed(action: &ActionUse) -> bool {
+    fixed_text(action).is_some() && action.used_by().iter().all(|link| link.commit().is_some())
 }
 
 /// Returns the text that a clock may belong to: a commit ID or an image's reference, but never a tag or a branch of a repository.

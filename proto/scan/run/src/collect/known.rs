@@ -35,6 +35,8 @@ pub struct KnownProject {
     replaced: BTreeMap<Purl, String>,
     /// For each action, the earliest time that a quorum has signed or at which the project pinned it.
     known_since: BTreeMap<Digest, Timestamp>,
+    /// The actions that have a clock, so that their unchecked code waits for its cooldown.
+    dated_actions: BTreeSet<Digest>,
     /// Whether a release's unusual files count, because the user has not said which platforms install the project.
     pub(crate) counts_unusual_files: bool,
 }
@@ -45,6 +47,8 @@ impl KnownProject {
         let network = Network::ask(project.packages(), &mut project.advice, coordinator).await?;
         network.find_moves(&mut project.references);
         let known_since = action_clock::known_since(&project.items, &network, |item, text| project.standards.first_pinned(item, text));
+        let mut dated_actions = action_clock::dated_by_sighting(&project);
+        dated_actions.extend(known_since.keys());
         let doubtful = project.items.iter().filter(|item| has_doubtful_pin(&item.entry, &project.before(item), &network));
         let doubtful_pins = doubtful.filter_map(|item| item.entry.purl.clone()).collect();
         let of_network = |package: Purl| {
@@ -52,7 +56,8 @@ impl KnownProject {
             (package, CheckedRelease { files, ..CheckedRelease::default() })
         };
         let given = project.packages().into_keys().map(of_network).collect();
-        Ok(Self { replaced: project.replaced_versions(), project, network, given, doubtful_pins, known_since, counts_unusual_files: false })
+        let replaced = project.replaced_versions();
+        Ok(Self { project, network, given, doubtful_pins, replaced, known_since, dated_actions, counts_unusual_files: false })
     }
 
     /// Adds the results of earlier rebuilds on this machine to the existing verdicts.
@@ -165,7 +170,8 @@ impl KnownProject {
 
         let mut facts = CooldownFacts::default();
         facts.public_since = Some(public_since);
-        facts.unchecked_since = (self.unchecked_code_waits() && file.has_unchecked_code()).then_some(unchecked_since);
+        let has_clock = !file.is_action() || self.dated_actions.contains(&file.digest());
+        facts.unchecked_since = (self.unchecked_code_waits() && has_clock && file.has_unchecked_code()).then_some(unchecked_since);
         facts.signals = file.signals().iter().map(|signal| signal.kind).collect();
         // If the conclusion comes from the network, so do the kinds of its risk signals.
         if file.evidence.is_none() || self.network.has_rebuild_verdict(package, file.digest()) {
@@ -181,7 +187,7 @@ impl KnownProject {
     pub(crate) fn cooldown_facts_of_image(&self, digest: Digest, cache: &Cache) -> CooldownFacts {
         let mut facts = CooldownFacts::default();
         facts.public_since = Some(self.action_known_since(digest, cache));
-        facts.unchecked_since = facts.public_since.filter(|_| self.unchecked_code_waits());
+        facts.unchecked_since = facts.public_since.filter(|_| self.unchecked_code_waits() && self.dated_actions.contains(&digest));
         facts
     }
 

@@ -49,15 +49,17 @@ fn packages<'a>(decided: &[Decided<'a>], is_wanted: impl Fn(&Decided<'a>) -> boo
     decided.iter().filter(|one| is_wanted(one)).filter_map(|one| one.facts.entry().purl.as_ref()).collect()
 }
 
-/// Returns whether a rebuild could clear a package that does not pass, or could find a payload in the unchecked changes of an upgrade.
+/// Returns whether a rebuild could clear a package that does not pass, or could find a payload in the unchecked changes of an upgrade
+/// or in an action that is not pinned.
 fn could_be_settled(decided: &Decided<'_>, is_of_change: bool) -> bool {
     let is_stopped = decided.result.outcome() >= Outcome::NotEnoughEvidence;
+    let has_no_cooldown = decided.facts.is_action() && decided.facts.cooldown.as_ref().is_some_and(|facts| facts.unchecked_since.is_none());
     buildable_files(decided.facts).any(|file| {
         // An action's base is named by a tag or a comment, which may lead to another commit now, so all its unchecked code counts as new.
         let has_unchecked_changes =
             if file.is_action() { file.has_unchecked_code() } else { file.code.as_ref().is_none_or(|code| code.has_unchecked_changes()) };
         let is_downgraded = file.conclusion.details.departure == Some(Weight::Downgraded);
-        is_downgraded || (has_unchecked_changes && (is_stopped || is_of_change))
+        is_downgraded || (has_unchecked_changes && (is_stopped || is_of_change || has_no_cooldown))
     })
 }
 

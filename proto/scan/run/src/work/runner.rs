@@ -6,6 +6,7 @@ use std::time::Duration;
 use anyhow::Context as _;
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
+use quorate_registries::http::limiter::{HostProblem, reopen_hosts};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
@@ -43,30 +44,36 @@ impl Runner {
         Self { slow_max, ..self }
     }
 
-    /// Runs `tasks` as [`Self::each`] does. A task that fails because of an outage is tried once more, after all others.
+    /// Runs `tasks` as [`Self::each`] does. A task that fails because of an outage is tried once more, after all others, unless
+    /// its host is closed by then.
     ///
     /// `ended` gets the result of every try, and returns the failure in it, if there is one.
     pub(crate) async fn each_with_retry<T: Clone + Send + 'static, F: Future<Output: Send + 'static> + Send + 'static>(
         &mut self,
-        mut tasks: Vec<T>,
+        tasks: Vec<T>,
         at_once: usize,
         start: impl Fn(T, &Progress) -> F,
         mut ended: impl FnMut(&T, F::Output) -> Option<Failure>,
     ) -> anyhow::Result<()> {
         let progress = Progress::begin(tasks.len(), 0);
-        for is_last_try in [false, true] {
-            let mut retried = Vec::new();
-            let running = tasks.into_iter().map(|task| start(task.clone(), &progress).map(|output| (task, output)));
-            self.each(running, at_once, |(task, output)| match ended(&task, output) {
-                Some(failure) if !is_last_try && failure.is_worth_retrying() => retried.push((task, failure)),
-                _ => progress.accounted(None),
-            })
-            .await?;
-            // In reverse order, so that packages which were never requested come before those that made a host look broken.
-            let causes: Vec<_>;
-            (tasks, causes) = retried.into_iter().rev().unzip();
-            prepare_retry(&causes, &progress).await;
-        }
+        let run = |task: T| start(task.clone(), &progress).map(|output| (task, output));
+        let mut retried = Vec::new();
+        self.each(tasks.into_iter().map(run), at_once, |(task, output)| match ended(&task, output) {
+            Some(failure) if failure.is_worth_retrying() => retried.push((task, failure)),
+            _ => progress.accounted(None),
+        })
+        .await?;
+        // In reverse order, so that packages which were never requested come before those that made a host look broken.
+        let (tasks, causes): (Vec<_>, Vec<_>) = retried.into_iter().rev().unzip();
+        prepare_retry(&causes, &progress).await;
+        let is_given_up = |cause: &Failure| cause.host.as_ref().is_some_and(HostProblem::has_closed_host);
+        let left = tasks.into_iter().zip(causes).filter(|(_, cause)| !is_given_up(cause));
+        self.each(left.map(|(task, _)| run(task)), at_once, |(task, output)| {
+            ended(&task, output);
+            progress.accounted(None);
+        })
+        .await?;
+        reopen_hosts();
         Ok(())
     }
 

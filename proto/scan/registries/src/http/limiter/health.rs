@@ -18,7 +18,7 @@ const TEMPORARY_WAITS: [Duration; 2] = [Duration::from_millis(200), Duration::fr
 const LIMITS_BEFORE_PAUSE: u32 = 3;
 /// A host is closed once this many different URLs have failed without a success between them.
 const FAILURES_BEFORE_CLOSING: usize = 5;
-/// How long a host stays closed if it has only ever timed out, because another try would take as long as the first one.
+/// How long a host stays closed after timeouts, because another try would take as long as the first one.
 const SILENT_FOR: Duration = Duration::from_mins(10);
 
 /// Why a request has failed.
@@ -118,10 +118,11 @@ impl Health {
         }
         self.exhausted.insert(url.to_owned());
         self.failed_in_a_row.insert(url.to_owned());
+        let keeps_failing = self.failed_in_a_row.len() >= FAILURES_BEFORE_CLOSING;
         let closed_for = match cause {
             Cause::RateLimit(Some(asked)) if asked > RETRY_AFTER_MAX || self.limits_in_a_row >= LIMITS_BEFORE_PAUSE => asked,
-            Cause::Timeout if !self.has_answered => SILENT_FOR,
-            _ if self.failed_in_a_row.len() >= FAILURES_BEFORE_CLOSING => Duration::ZERO,
+            Cause::Timeout if !self.has_answered || keeps_failing => SILENT_FOR,
+            _ if keeps_failing => Duration::ZERO,
             _ => return,
         };
         let until = now + closed_for;

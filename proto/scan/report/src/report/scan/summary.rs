@@ -175,8 +175,8 @@ impl<'a> Summary<'a> {
             );
         }
         if let Some(files) = self.report.excluded_files {
-            sentences
-                .push(Prose::new(format!("Skipped: {} that ", count(files, "dependency file"))).quoting("quorate.toml").then(" excludes."));
+            let sentence = Prose::new(format!("Skipped: {} in vendored packages or excluded by ", count(files, "dependency file")));
+            sentences.push(sentence.quoting("quorate.toml").then("."));
         }
         if let Some((what, target)) = self.report.left_out_counts() {
             let sentence = Prose::new(format!("Skipped: {what} not installed on ")).quoting(target);

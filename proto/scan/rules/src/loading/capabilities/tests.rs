@@ -33,6 +33,8 @@ fn a_file_of_an_npm_package_counts_unless_it_is_auxiliary_and_nothing_reaches_it
         ("index.js", "require('./run'); /a/.test(b);", "test/run.js", false),
         ("index.js", "require('./run');", "run.test.js", false),
         ("index.js", "require(name);", "index.d.ts", false),
+        ("index.js", "require(name);", "types/index.test-d.ts", false),
+        ("index.js", "require('./index.tst');", "index.tst.ts", true),
         ("index.js", "require('./release');", "etc/release.py", false),
         ("package.json", r#"{ "main": "index.js", "scripts": { "bench": "node benchmark/index.js" } }"#, "benchmark/index.js", false),
         ("tsconfig.json", r#"{ "include": ["test/*"] }"#, "test/run.js", false),
@@ -111,4 +113,17 @@ fn habits_that_were_stored_without_auxiliary_capabilities_are_read() {
     let stored = r#"{ "platform": null, "tools": [], "capabilities": ["network"], "hasMachineCode": false }"#;
     let habits: Habits = serde_json::from_str(stored).expect("the earlier format is read");
     assert_eq!((habits.capabilities, habits.auxiliary_capabilities), ([Capability::Network].into(), [].into()));
+}
+
+#[test]
+fn a_comment_or_a_docstring_shows_no_capability() {
+    for (path, content, expected) in [
+        ("a.js", "done(); // Unlike fetch(url)\n/*\nrequire('child_process')\n*/", 0),
+        ("a.js", "done('//'); fetch(url);", 1),
+        ("a.py", "\"\"\"Example:\n\nimport socket\n\"\"\"\n", 0),
+        ("a.py", "\"\"\"\nimport socket\n\"\"\"\nexec(__doc__)\n", 2),
+    ] {
+        let published = package(&NpmPackaging, "demo.tgz", &[(path, content)]);
+        assert_eq!(Uses::of(&published, &NpmPackaging).main.len(), expected, "{content}");
+    }
 }

@@ -21,7 +21,7 @@ use crate::releases::baseline::Baseline;
 use crate::releases::counterparts::Counterparts;
 use crate::releases::source_changes::SourceChanges;
 use crate::signals::subject::field_in;
-use crate::syntax::has_only_constants;
+use crate::syntax::{has_only_constants, without_comments};
 
 /// The extensions of files that programs import.
 const MODULES: [&str; 6] = ["py", "js", "cjs", "mjs", "json", "rs"];
@@ -117,7 +117,10 @@ impl<'a> ReleaseComparison<'a> {
     }
 
     fn has_foreign_words(&self, member: &PackageFile, changes: &SourceChanges, known: &HashSet<&str>) -> bool {
-        self.nearest_file.is_some() && words_of(member).any(|word| !known.contains(word) && !changes.has_word(word))
+        let is_foreign = |word: &str| !known.contains(word) && !changes.has_word(word);
+        self.nearest_file.is_some()
+            && words_of(member).any(is_foreign)
+            && without_comments(&member.path, member.content()).is_none_or(|code| words(&code).any(is_foreign))
     }
 
     /// Returns the words that changed code may contain without raising suspicion.
