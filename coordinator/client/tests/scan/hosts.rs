@@ -49,6 +49,19 @@ fn a_package_is_tried_again_at_the_end() {
 }
 
 #[test]
+fn a_scan_does_not_wait_for_a_host_that_it_has_given_up_on() {
+    let mut world = World::new(Lock::Npm);
+    let names = ["alpha", "bravo", "charlie", "delta", "echo", "foxtrot"];
+    let pins = names.map(|name| world.release(name, "1.0.0", 300));
+    world.pin(&pins);
+    for name in names {
+        world.server.set(&format!("npm/{name}"), if name == "alpha" { Reply::Silence } else { Reply::Status(503) });
+    }
+    let (code, table, notes) = scan(&world, &["--time-limit=50"]);
+    assert!(code == Some(3) && table.contains("fails with HTTP 503, so 6 packages were not checked"), "{table}{notes}");
+}
+
+#[test]
 fn progress_names_a_package_that_takes_long() {
     let (world, _) = World::upgraded(Lock::Npm);
     world.server.set("npm/bravo", Reply::Silence);

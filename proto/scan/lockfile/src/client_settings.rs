@@ -7,7 +7,7 @@ use std::path::Path;
 
 use serde_json::Value;
 
-use crate::declared::split_requirement;
+use crate::declared::{is_script, script_metadata, split_requirement};
 use crate::python::normal;
 use crate::syntax::{from_toml, from_yaml};
 use crate::{decode, without_secrets};
@@ -148,6 +148,11 @@ pub fn is_settings_file(path: &Path) -> bool {
 
 /// Compares two different states of a file. A missing file is empty. Returns `None` if only harmless settings differ.
 pub fn change(path: &Path, before: &[u8], after: &[u8]) -> Option<SettingsChange> {
+    if is_script(path) {
+        let [before, after] =
+            [before, after].map(|bytes| script_metadata(&decode(bytes).unwrap_or_else(|| String::from_utf8_lossy(bytes).into())));
+        return change("pyproject.toml".as_ref(), before.as_bytes(), after.as_bytes());
+    }
     let syntax = Syntax::of(path)?;
     let Some(after) = syntax.settings(after) else { return Some(SettingsChange::Whole) };
     // A client cannot have used a file that does not parse, and its repair must not need a review.

@@ -6,6 +6,7 @@
 mod coverage;
 
 use std::collections::BTreeSet;
+use std::path::Path;
 
 use pep508_rs::MarkerTree;
 use pep508_rs::pep440_rs::VersionSpecifiers;
@@ -26,7 +27,7 @@ const PLACE_KEYS: [&str; 5] = ["git", "url", "rev", "tag", "branch"];
 const DEPENDENCY_KEYS: [&str; 9] =
     ["ependenc", "overrides", "resolutions", "patch", "sources", "requires", "packageManager", "workspaces", "catalog"];
 
-/// A `package.json`, `bower.json`, `Cargo.toml` or `pyproject.toml`, or a settings file of pnpm, Yarn or uv that can add dependencies.
+/// A `package.json`, `bower.json`, `Cargo.toml` or `pyproject.toml`, a Python script, or the settings of pnpm, Yarn or uv.
 #[derive(Debug)]
 pub struct Manifest {
     kind: PackageType,
@@ -55,6 +56,8 @@ enum Role {
     Peer,
     /// It applies only if something else installs the package, as an override does.
     Conditional,
+    /// An entry of a catalog, which applies only if a manifest refers to it and no override replaces it.
+    Catalog,
     /// A feature of a crate or an extra of a Python package, which may need further packages.
     Feature(String),
 }
@@ -68,6 +71,10 @@ impl Manifest {
             "cargo.toml" => (PackageType::Cargo, from_toml(text).ok()?),
             "pyproject.toml" => (PackageType::Pypi, from_toml(text).ok()?),
             "uv.toml" => (PackageType::Pypi, json!({ "tool": { "uv": from_toml::<Value>(text).ok()? } })),
+            name if is_script(name.as_ref()) => {
+                let metadata: Value = from_toml(&script_metadata(text)).ok()?;
+                (PackageType::Pypi, json!({ "tool": metadata["tool"], "project": metadata }))
+            }
             _ => return None,
         };
         Some(Self { kind, document, is_yaml: file_name.ends_with("ml") && kind == PackageType::Npm })
@@ -126,11 +133,13 @@ impl Manifest {
         self.overrides().map(|(key, _)| overridden_by(key).to_owned())
     }
 
-    /// Returns the key and the value of each override and catalog entry, also of nested ones.
     fn overrides(&self) -> impl Iterator<Item = (&str, &str)> {
-        let tables =
-            ["/overrides", "/resolutions", "/pnpm/overrides", "/catalog", "/catalogs", "/workspaces/catalog", "/workspaces/catalogs"];
-        let mut left: Vec<_> = tables.into_iter().flat_map(|table| self.members(table)).collect();
+        self.nested_entries(&["/overrides", "/resolutions", "/pnpm/overrides"])
+    }
+
+    /// Returns the key and the value of each entry of some tables, also of nested ones.
+    fn nested_entries(&self, tables: &[&str]) -> impl Iterator<Item = (&str, &str)> + use<'_> {
+        let mut left: Vec<_> = tables.iter().flat_map(|table| self.members(table)).collect();
         let mut all = Vec::new();
         while let Some((key, value)) = left.pop() {
             // The key `.` in npm's nested overrides stands for the package above it.
@@ -155,7 +164,9 @@ impl Manifest {
             all.extend(added.filter_map(|(name, spec)| Declared::of_npm(name, spec.as_str()?)).chain(Declared::of_peers(extension)));
         }
         all.extend(Declared::of_peers(&self.document));
-        all.extend(self.overrides().filter_map(|(key, spec)| Declared::of_override(key, spec)));
+        all.extend(self.overrides().filter_map(|(key, spec)| Declared::of_override(key, spec, Role::Conditional)));
+        let catalogs = self.nested_entries(&["/catalog", "/catalogs", "/workspaces/catalog", "/workspaces/catalogs"]);
+        all.extend(catalogs.filter_map(|(key, spec)| Declared::of_override(key, spec, Role::Catalog)));
         let manager = self.document["packageManager"].as_str().filter(|manager| manager.contains("://"));
         all.extend(manager.map(|manager| Declared::at(split(manager).0, manager)));
         all
@@ -276,13 +287,13 @@ impl Declared {
         })
     }
 
-    /// Reads an override. `$name` and `-` ask for no new version.
-    fn of_override(key: &str, spec: &str) -> Option<Self> {
+    /// Reads an override or an entry of a catalog. `$name` and `-` ask for no new version.
+    fn of_override(key: &str, spec: &str, role: Role) -> Option<Self> {
         let name = overridden_by(key);
         let declared = Self::of_npm(name, spec).filter(|_| !spec.starts_with('$') && spec != "-")?;
         // An override for some versions may match none. pnpm then still copies it into the lock file.
         let mention = declared.mention.or_else(|| (key != name).then(|| key.to_owned()));
-        Some(Self { mention, role: if declared.name == name { Role::Conditional } else { Role::Plain }, ..declared })
+        Some(Self { mention, role: if declared.name == name { role } else { Role::Plain }, ..declared })
     }
 
     /// Reads a requirement such as `name[extra]>=1; marker` or `name @ git+URL@revision`.
@@ -308,6 +319,20 @@ fn overridden_by(key: &str) -> &str {
     let start = separators.next().unwrap_or_default();
     let start = separators.next().filter(|scope| last[*scope..].starts_with('@')).unwrap_or(start);
     split(&last[start..]).0
+}
+
+/// Returns whether a file is a Python script, which can declare its dependencies in a comment. uv locks those in `NAME.py.lock`.
+pub fn is_script(path: &Path) -> bool {
+    path.extension().is_some_and(|extension| extension == "py")
+        && !path.file_name().is_some_and(|name| name.eq_ignore_ascii_case("setup.py"))
+}
+
+/// Returns the TOML in the comment of a Python script, as PEP 723 defines it.
+pub(crate) fn script_metadata(text: &str) -> String {
+    let after_start = text.lines().skip_while(|line| *line != "# /// script").skip(1);
+    let mut lines: Vec<_> = after_start.map_while(|line| line.strip_prefix("# ").or((line == "#").then_some(""))).collect();
+    lines.truncate(lines.iter().rposition(|line| *line == "///").unwrap_or(lines.len()));
+    lines.join("\n")
 }
 
 /// Splits a Python requirement into the package's name and the rest.

@@ -5,12 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::{Path, PathBuf};
 
-use quorate_lockfile::declared::{Declared, Locked, Manifest, OwnPackages, Place};
+use quorate_lockfile::declared::{Declared, Locked, Manifest, OwnPackages, Place, is_script};
 use quorate_lockfile::decode;
 use quorate_proto::PackageType;
 
 use crate::exclusion::matcher;
-use crate::locks::project_of;
+use crate::locks::{project_of, script_of};
 use crate::manifest::mentions;
 use crate::names::{self, Family, Kind, kind};
 use crate::search::Found;
@@ -65,7 +65,7 @@ impl<'a> Coverage<'a> {
     /// Returns the ecosystem of a manifest, and the directory of its nearest lock file.
     pub(crate) fn project_of<'p>(&self, path: &'p Path) -> Option<(PackageType, &'p Path)> {
         let manifest = self.manifests.get(path)?;
-        let has_lock = |directory: &&Path| self.locks_of(manifest).any(|lock| project_of(&lock.file.path) == *directory);
+        let has_lock = |directory: &&Path| self.locks_of(path).any(|lock| project_of(&lock.file.path) == *directory);
         Some((manifest.kind(), path.ancestors().find(has_lock)?))
     }
 
@@ -78,7 +78,7 @@ impl<'a> Coverage<'a> {
             return missing;
         };
         let contents = |lock: &'_ Lock<'a>| self.contents(lock, kind);
-        let mut locks: Vec<_> = self.locks_of(manifest).filter(|lock| path.starts_with(project_of(&lock.file.path))).collect();
+        let mut locks: Vec<_> = self.locks_of(path).filter(|lock| path.starts_with(project_of(&lock.file.path))).collect();
         // A lock file further up counts if it names the manifest's directory.
         locks.retain(|lock| {
             project_of(&lock.file.path) == nearest
@@ -88,7 +88,8 @@ impl<'a> Coverage<'a> {
         let own = self.own.get(&family_of(manifest)).unwrap_or(&none);
         for member in self.installed_with(path).into_iter().filter(|member| member.starts_with(nearest)) {
             let place_in = |lock: &Lock<'_>| {
-                let beside = self.manifests.iter().filter(|(path, _)| path.parent() == Some(project_of(&lock.file.path)));
+                let beside = self.manifests.iter().filter(|(root, _)| root.parent() == Some(project_of(&lock.file.path)));
+                let beside = beside.filter(|(root, _)| **root == path || !(is_script(root) || is_script(path)));
                 Some(Place {
                     member: lock.member(member)?,
                     manifest: &self.manifests[member],
@@ -131,9 +132,11 @@ impl<'a> Coverage<'a> {
         reached
     }
 
-    fn locks_of(&self, manifest: &Manifest) -> impl Iterator<Item = &Lock<'a>> {
-        let family = family_of(manifest);
-        self.locks.iter().filter(move |lock| lock.family == family)
+    /// Returns the lock files that may serve the manifest at `path`. A script has only its own, which serves no other manifest.
+    fn locks_of(&self, path: &Path) -> impl Iterator<Item = &Lock<'a>> {
+        let family = family_of(&self.manifests[path]);
+        let script = is_script(path).then_some(path);
+        self.locks.iter().filter(move |lock| lock.family == family && script_of(&lock.file.path).as_deref() == script)
     }
 
     fn contents(&self, Lock { file, .. }: &Lock<'_>, kind: PackageType) -> Locked {

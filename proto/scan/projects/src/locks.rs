@@ -4,7 +4,7 @@ use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
-use quorate_lockfile::declared::Manifest;
+use quorate_lockfile::declared::{Manifest, is_script};
 use quorate_lockfile::project::Open;
 
 use crate::manifest::{comparable, mentions, required};
@@ -30,6 +30,11 @@ pub(crate) fn project_of(lock: &Path) -> &Path {
     let own = lock.ancestors().skip(1).take(2).find(|folder| ["requirements", "gradle"].iter().any(|name| folder.ends_with(name)));
     let rush = lock.ancestors().skip(1).take(3).find(is_of_rush).and_then(|directory| directory.ancestors().nth(2));
     rush.or(own).unwrap_or(lock).parent().unwrap_or(lock)
+}
+
+/// Returns the Python script that a lock file belongs to, if it is not that of a project.
+pub(crate) fn script_of(lock: &Path) -> Option<PathBuf> {
+    Some(lock.with_extension("")).filter(|script| is_script(script) && lock.extension().is_some_and(|extension| extension == "lock"))
 }
 
 impl<'p> Locks<'p> {

@@ -13,7 +13,7 @@ use crate::actions::{ActionFile, ActionSource, repository_of};
 use crate::boundary::Boundary;
 use crate::exclusion::{Exclusion, matcher};
 use crate::ignored::IgnoreFiles;
-use crate::locks::Locks;
+use crate::locks::{Locks, script_of};
 use crate::names::{Kind, is_no_project, kind};
 use crate::read::is_missing;
 use crate::sparse::{LeftOut, Sparse};
@@ -25,7 +25,7 @@ const HERE: &str = ".";
 
 const POM: &str = "a pom.xml cannot be read: audit the output of `mvn dependency:list` in its place, and pass --exclude";
 const FOREIGN: &str = "files of this format cannot be read: audit a bill of materials in its place, and pass --exclude";
-const NO_LOCK: &str = "it has dependencies that no lock file pins: make or update one, or pass --exclude";
+const NO_LOCK: &str = "it has dependencies that no lock file pins: make or update one, scan its whole workspace, or pass --exclude";
 const MAYBE_TRACKED: &str =
     "it must be scanned if git tracks it, but `git ls-files` fails in its checkout: fix that error, or pass --exclude";
 
@@ -199,7 +199,8 @@ impl Root {
         let excluded = files.extract_if(.., |file| is_excluded(file)).count();
         let is_compared =
             |path: &&PathBuf| is_settings_file(path) || is_searched_lock(path) || matches!(kind(path), Some(Kind::Manifest(_)));
-        let compared = found.iter().filter(|path| self.is_for_changes && is_compared(path)).map(|path| self.file_at(path.clone()));
+        let compared = found.iter().filter(is_compared).cloned().chain(found.iter().filter_map(|path| script_of(path)));
+        let compared = compared.filter(|_| self.is_for_changes).map(|path| self.file_at(path));
         let (mut excluded_manifests, compared): (Vec<_>, _) = compared.partition(is_excluded);
         excluded_manifests.retain(|file| matches!(kind(&file.path), Some(Kind::Manifest(_))));
         Found { files, compared, excluded_manifests, excluded, ..Found::default() }

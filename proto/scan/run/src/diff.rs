@@ -67,7 +67,7 @@ pub async fn diff(options: &DiffOptions, sources: &SourceOptions, paint: Paint) 
     let package = named::release(new, inspector).await?;
     let inspection = inspector.inspect(&package, options.file.clone().or_else(|| action.map(ActionName::file_name))).await?;
     files::require_available(&inspection.outcome)?;
-    if let (Some(_), Outcome::SourceUnavailable { summary }) = (action, &inspection.outcome) {
+    if let (Some(_), None, Outcome::SourceUnavailable { summary }) = (action, inspection.action(), &inspection.outcome) {
         anyhow::bail!("{package} cannot be compared: {}", sentence(summary));
     }
 

@@ -7,7 +7,7 @@ pub(crate) mod named;
 pub mod project;
 pub mod public;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use quorate_audit::{Installed, Selection};
@@ -24,7 +24,7 @@ use crate::settings::options::{Invocation, Mode, ScanOptions};
 use crate::settings::standards::Standards;
 use crate::settings::withheld;
 use crate::work::workspace::LazyWorkspace;
-use actions::{MovedActions, Resolved};
+use actions::Resolved;
 use project::Project;
 
 /// What is left to do once the command line has been read.
@@ -54,7 +54,7 @@ pub struct VerdictAudit<'a> {
 pub(crate) async fn for_scan(
     invocation: Invocation<'_>,
     has_coordinator: bool,
-    moved_among: impl AsyncFnOnce(Vec<Item>) -> anyhow::Result<MovedActions>,
+    moved_among: impl AsyncFnOnce(Vec<Item>) -> anyhow::Result<Vec<Item>>,
     workspace: &LazyWorkspace<'_>,
 ) -> anyhow::Result<Start> {
     let Invocation { options, sources, policy, mode, .. } = invocation;
@@ -81,8 +81,9 @@ pub(crate) async fn for_scan(
     let mut selection = audit.read(named)?;
     tell(&selection.notes);
     let unpinned = std::mem::take(&mut selection.unpinned_actions);
-    let MovedActions { items, earlier_commits } = if unpinned.is_empty() { MovedActions::default() } else { moved_among(unpinned).await? };
-    selection.items.extend(items);
+    if !unpinned.is_empty() {
+        selection.items.extend(moved_among(unpinned).await?);
+    }
     if selection.items.is_empty() {
         return Ok(Start::Reported(Box::new(selection.comparison.mark(Report::of_empty_scan()))));
     }
@@ -95,7 +96,7 @@ pub(crate) async fn for_scan(
     let private = mark_private(&mut selection.items, &standards.private, &options.audit.files)?;
     let python = sources.target_python();
     let reading = Reading { selection, advice, standards, private, python: python.as_deref() };
-    Ok(Start::Selected(Box::new(Project { accepted, accepted_before, earlier_commits, ..reading.resolve(options, workspace).await? })))
+    Ok(Start::Selected(Box::new(Project { accepted, accepted_before, ..reading.resolve(options, workspace).await? })))
 }
 
 /// Selects the packages of `quorate audit`.
@@ -148,7 +149,6 @@ impl Reading<'_> {
             accepted_before: None,
             baseline,
             references,
-            earlier_commits: BTreeMap::new(),
             comparison,
         })
     }

@@ -127,6 +127,7 @@ fn a_tag_that_has_moved_to_a_newer_release_is_checked_by_a_second_scan_too() {
     project.commit(30);
     screen(&project, &[], 0);
     action.publish("v1.1.0", &action.commit(&[("greeting.js", "require('child_process');\n")]));
+    screen(&project, &[], 3);
     for _ in 0..2 {
         screen(&project, &["--since=HEAD"], 3);
     }

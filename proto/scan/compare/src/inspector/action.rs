@@ -7,6 +7,7 @@
 //! - [`moved`] reports the moves of tags that a comparison would miss.
 //! - [`changes`] compares two commits for a reviewer.
 
+mod advances;
 mod changes;
 mod comparison;
 mod history;

@@ -397,3 +397,25 @@ fn removing_an_override_counts_while_the_lock_file_records_it() {
     assert!(!is_reported(&uv, "pyproject.toml", "", &overriding("Lib; os_name=='none'")));
     assert!(is_reported(&uv, "pyproject.toml", &overriding("lib; os_name=='none'"), &overriding("lib")));
 }
+
+#[test]
+fn an_override_replaces_an_entry_of_a_catalog() {
+    let lock = pnpm_lock(".", "lib@1.2.0", "integrity: a");
+    for (settings, counts) in [("catalog: {lib: 1.1.0}", true), ("catalog: {lib: 1.1.0}\noverrides: {lib: 1.2.0}", false)] {
+        assert_eq!(is_reported(&[("pnpm-lock.yaml", &lock)], "pnpm-workspace.yaml", "", settings), counts, "{settings}");
+    }
+}
+
+#[test]
+fn a_python_script_is_compared_with_its_own_lock_file() {
+    let lock = "version = 1\n[[package]]\nname = 'lib'\nversion = '1.2.0'\nsource = { registry = 'https://registry.example/' }\n";
+    let locks = [("tool.py.lock", lock), ("requirements.txt", "lib==1.2.1")];
+    let script = |line: &str| format!("# /// script\r\n# {line}\r\n# ///\r\nimport lib\r\n");
+    for (line, counts) in [
+        ("dependencies = ['lib>=1']", false),
+        ("dependencies = ['lib==1.2.1']", true),
+        ("tool.uv.index = [{ url = 'https://other.example/' }]", true),
+    ] {
+        assert_eq!(is_reported(&locks, "tool.py", &script("dependencies = ['lib']"), &script(line)), counts, "{line}");
+    }
+}

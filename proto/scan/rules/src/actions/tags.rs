@@ -66,6 +66,11 @@ impl KnownTags {
         self.0.get(tag)
     }
 
+    /// Returns the tags that point to another commit in `later`, each with its commit here.
+    pub fn changed_in(&self, later: &Self) -> impl Iterator<Item = (&String, &CommitId)> {
+        self.0.iter().filter(|(tag, commit)| later.get(tag).is_some_and(|other| other != *commit))
+    }
+
     /// Adds the tags of `other` that are not known yet. Nothing is ever dropped to make room, because an attacker could then erase a tag
     /// from the memory by pushing many others.
     pub fn add_unknown(&mut self, other: &Self) -> Result<(), TooManyTags> {

@@ -9,7 +9,6 @@ use quorate_proto::{Digest, Timestamp};
 
 use super::network::Network;
 use crate::select::named::COMMAND_LINE;
-use crate::select::project::Project;
 
 /// Returns the digest that an action's clock and its acceptance belong to: that of its commit, or else that of the text of its image or path.
 pub(crate) fn digest(entry: &Entry) -> Option<Digest> {
@@ -42,15 +41,12 @@ pub(crate) fn known_since(
     times
 }
 
-/// Returns the actions whose first sighting can start a cooldown: the project pins them, the user has named them, or their tag has just moved.
+/// Returns the actions whose unchecked code waits for its cooldown: those that the project pins, or that the user has named.
 ///
 /// Any other action would be held again on each new machine, although the project may have run it for years.
-pub(crate) fn dated_by_sighting(project: &Project) -> BTreeSet<Digest> {
-    let has_moved =
-        |action: &ActionUse| action.used_by().iter().chain(action.reference()).any(|it| project.earlier_commits.contains_key(it));
-    let is_dated =
-        |item: &&Item| item.file == COMMAND_LINE || item.entry.action().is_some_and(|action| is_fixed(action) || has_moved(action));
-    project.items.iter().filter(is_dated).filter_map(|item| digest(&item.entry)).collect()
+pub(crate) fn dated(items: &[Item]) -> BTreeSet<Digest> {
+    let is_dated = |item: &&Item| item.file == COMMAND_LINE || item.entry.action().is_some_and(is_fixed);
+    items.iter().filter(is_dated).filter_map(|item| digest(&item.entry)).collect()
 }
 
 /// Returns whether the project's own line determines an action. For a nested one, every link of the chain must be a commit ID.

@@ -47,8 +47,7 @@ impl KnownProject {
         let network = Network::ask(project.packages(), &mut project.advice, coordinator).await?;
         network.find_moves(&mut project.references);
         let known_since = action_clock::known_since(&project.items, &network, |item, text| project.standards.first_pinned(item, text));
-        let mut dated_actions = action_clock::dated_by_sighting(&project);
-        dated_actions.extend(known_since.keys());
+        let dated_actions = action_clock::dated(&project.items);
         let doubtful = project.items.iter().filter(|item| has_doubtful_pin(&item.entry, &project.before(item), &network));
         let doubtful_pins = doubtful.filter_map(|item| item.entry.purl.clone()).collect();
         let of_network = |package: Purl| {

@@ -97,8 +97,9 @@ fn of_kind(signals: &[&Departure], is_action: bool) -> Prose {
         return Prose::new("Its commit is on no branch, and changes more than build output. It may come from a fork or a moved tag.");
     }
     let mut text = Prose::new(capitalised(first.kind.description()));
+    let lead = if first.kind == DepartureKind::OffBranch { ", but on " } else { ": " };
     for (place, subject) in subjects.iter().take(SUBJECTS_NAMED_MAX).enumerate() {
-        text = text.then(if place == 0 { ": " } else { ", " }).quoting(*subject);
+        text = text.then(if place == 0 { lead } else { ", " }).quoting(*subject);
     }
     if subjects.len() > SUBJECTS_NAMED_MAX {
         text = text.then(" and more");

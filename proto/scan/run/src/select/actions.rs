@@ -7,14 +7,12 @@ mod findings;
 mod follow;
 mod references;
 
-use std::collections::BTreeMap;
 use std::path::Path;
 
 use anyhow::Context as _;
 use futures::future::LocalBoxFuture;
 use quorate_lockfile::PrivateScopes;
 use quorate_lockfile::project::Item;
-use quorate_proto::action::{ActionRef, CommitId};
 
 use crate::settings::options::ScanOptions;
 use crate::settings::withheld;
@@ -30,14 +28,6 @@ pub(crate) struct Resolved {
     /// The dependencies in their order. Each action is followed by what it uses, with the file and line of its own `uses:` key.
     pub(crate) items: Vec<Item>,
     pub(crate) references: References,
-}
-
-/// The actions that a change leaves as they are, but that lead to other code than before.
-#[derive(Default)]
-pub(crate) struct MovedActions {
-    pub(crate) items: Vec<Item>,
-    /// The commits that their references had, as far as this machine remembers them.
-    pub(crate) earlier_commits: BTreeMap<ActionRef, CommitId>,
 }
 
 /// Resolves the project's own references, then those that they use, and so on. Each level is resolved concurrently.

@@ -8,7 +8,6 @@ use quorate_lockfile::project::Item;
 use quorate_lockfile::target::{Choice, Names};
 use quorate_lockfile::{Entry, Target};
 use quorate_proto::Purl;
-use quorate_proto::action::{ActionRef, CommitId};
 use quorate_report::{Baseline, Facts, Reason};
 use quorate_tally::conclusion::Conclusion;
 
@@ -35,8 +34,6 @@ pub struct Project {
     pub(crate) baseline: Baseline,
     /// Where the references to actions lead.
     pub(crate) references: References,
-    /// The commits that references had before their tags moved, if the change has left those references as they are.
-    pub(crate) earlier_commits: BTreeMap<ActionRef, CommitId>,
     pub(crate) comparison: Comparison,
 }
 
@@ -50,11 +47,7 @@ impl Project {
     pub(crate) fn before(&self, item: &Item) -> Vec<String> {
         // The revision's files do not say what an action used at that time.
         let is_nested = item.entry.action().is_some_and(|action| !action.used_by().is_empty());
-        match item.entry.action().and_then(|action| self.earlier_commits.get(action.reference()?)) {
-            _ if is_nested => Vec::new(),
-            Some(commit) => vec![commit.to_string()],
-            None => self.comparison.before(item),
-        }
+        if is_nested { Vec::new() } else { self.comparison.before(item) }
     }
 
     /// Returns for each changed release the version that it replaces.
@@ -62,7 +55,8 @@ impl Project {
         let replaced = |item: &Item| {
             let package = item.entry.purl.clone()?;
             let moved_from = self.references.moved_from(&item.entry).map(ToString::to_string);
-            moved_from.or_else(|| replaced_version(&package, &self.before(item))).map(|version| (package, version))
+            let advanced_from = || Some(self.references.resolution(&item.entry)?.advanced_from.as_ref()?.to_string());
+            moved_from.or_else(|| replaced_version(&package, &self.before(item))).or_else(advanced_from).map(|version| (package, version))
         };
         self.items.iter().filter_map(replaced).collect()
     }

@@ -7,7 +7,7 @@ use quorate_proto::action::{ActionName, CommitId};
 use quorate_rules::actions::code::{ActionCode, Blobs, CONTENT_BYTES_MAX, CommittedAction};
 use quorate_rules::actions::tags::{KnownTags, Tags};
 
-use super::problem;
+use super::{advances, problem};
 use crate::error::InspectError;
 use crate::git::{Miss, Reach, Revisions, batch};
 use crate::inspector::Inspector;
@@ -159,6 +159,9 @@ async fn observe(inspector: &Inspector, name: &ActionName, revisions: &Revisions
         }
         if !inspector.remembers {
             return Ok((tags, is_known));
+        }
+        if let Some(known) = &known {
+            advances::note(&inspector.services.cache, name, known, tags.remembered()).map_err(InspectError::disk("noting a moved tag"))?;
         }
         let memory = memory.clone();
         let remembered = tags.remembered().clone();

@@ -32,6 +32,8 @@ pub struct Resolution {
     ///
     /// A source comparison only knows about the canonical version, because a moving tag has no slot.
     pub moved: Option<TagMove>,
+    /// The commit from which the reference's tag has recently moved in a permitted way.
+    pub advanced_from: Option<CommitId>,
     /// The moving tag in the reference, if it does not point to the highest release of its line.
     pub lagging_tag: Option<String>,
     /// Whether this machine had listed the repository's tags before the current batch. If not, it cannot see moves.
@@ -98,6 +100,7 @@ impl ActionRepository<'_> {
         Ok(Resolution {
             full_tags: self.tags.current().full_tags_of(&commit).into_iter().map(|tag| tag.name().to_owned()).collect(),
             moved: self.tags.move_to(named, &commit).filter(|_| leads_here).or(moved).or(of_prefixed_tag),
+            advanced_from: super::advances::recent(&self.inspector.services.cache, self.name, short_name(reference)),
             lagging_tag: (kind != ReferenceKind::Commit && self.tags.is_behind_its_line(named)).then(|| named.to_owned()),
             had_memory: self.had_memory,
             is_reachable: reach != Reach::Nothing,

@@ -73,14 +73,16 @@ impl<'a> Summary<'a> {
     /// Returns the result, and the one thing to do next.
     pub(super) fn result(&self) -> Prose {
         let expiring: Vec<_> = self.with(Decision::Hold).filter_map(|package| package.assessment.hold_ends).collect();
-        let is_off_branch = |package: Scanned<'_>| package.assessment.signals.iter().any(|signal| signal.kind == DepartureKind::OffBranch);
+        let is_off_branch = |package: Scanned<'_>| {
+            package.assessment.signals.iter().any(|signal| signal.kind == DepartureKind::OffBranch && signal.subject.is_none())
+        };
         let failed = Prose::new("Scan failed.");
         let stopped = self.packages.iter().filter(|package| package.status.stops());
         let commands: Vec<_> = stopped.filter_map(|package| package.row.review.as_ref()?.accept.clone()).collect();
         match expiring.iter().max() {
             _ if self.report.exit == 0 => Prose::new("Scan passed."),
             // A commit on no branch may come from a fork, so nobody should be invited to accept it together with the other holds.
-            Some(_) if self.with(Decision::Hold).any(is_off_branch) => {
+            _ if self.with(Decision::Hold).filter(|package| package.assessment.action.is_some()).any(is_off_branch) => {
                 failed.then(" Review each commit that is on no branch, because it may come from a fork.")
             }
             _ if self.report.since.is_none() && commands.len() > expiring.len().max(1) => failed

@@ -98,9 +98,11 @@ impl References {
         self.answer(entry)?.as_ref().err()
     }
 
-    /// Returns whether an action's tag has moved in a way that is not permitted, or could not be resolved.
+    /// Returns whether an action's tag has moved, even in a permitted way, or could not be resolved.
     pub(crate) fn may_have_moved(&self, entry: &Entry) -> bool {
-        let has_moved = |answer: &Answer| answer.resolution.moved.is_some() || answer.moved_in_network.is_some();
+        let has_moved = |answer: &Answer| {
+            answer.resolution.moved.is_some() || answer.resolution.advanced_from.is_some() || answer.moved_in_network.is_some()
+        };
         self.answer(entry).is_some_and(|answer| answer.as_ref().map_or(true, has_moved))
     }
 
