@@ -3,6 +3,7 @@
 //! Most clients replace an entry of the lock file that the manifest no longer allows, so a change to the manifest alone can install a
 //! release that no scan has seen. Implements `docs/spec/cli.md`, section "Changed files".
 
+mod catalogs;
 mod coverage;
 
 use std::collections::BTreeSet;
@@ -13,10 +14,12 @@ use pep508_rs::pep440_rs::VersionSpecifiers;
 use quorate_proto::PackageType;
 use serde_json::{Value, json};
 
+use crate::client_settings::is_settings_file;
 use crate::npm::{is_local, split};
 use crate::python::normal;
 use crate::syntax::{check_depth, from_json, from_toml, from_yaml, members};
-pub use coverage::{Locked, OwnPackages, Place};
+pub use catalogs::Catalogs;
+pub use coverage::{Locked, OwnPackages, Place, is_lock_of_uv};
 
 const CARGO_TABLES: [&str; 5] = ["dependencies", "dev-dependencies", "build-dependencies", "dev_dependencies", "build_dependencies"];
 /// The longest marker that is evaluated, because the work can grow exponentially with its length.
@@ -56,8 +59,6 @@ enum Role {
     Peer,
     /// It applies only if something else installs the package, as an override does.
     Conditional,
-    /// An entry of a catalog, which applies only if a manifest refers to it and no override replaces it.
-    Catalog,
     /// A feature of a crate or an extra of a Python package, which may need further packages.
     Feature(String),
 }
@@ -133,13 +134,10 @@ impl Manifest {
         self.overrides().map(|(key, _)| overridden_by(key).to_owned())
     }
 
+    /// Returns the key and the value of each override, also of nested ones.
     fn overrides(&self) -> impl Iterator<Item = (&str, &str)> {
-        self.nested_entries(&["/overrides", "/resolutions", "/pnpm/overrides"])
-    }
-
-    /// Returns the key and the value of each entry of some tables, also of nested ones.
-    fn nested_entries(&self, tables: &[&str]) -> impl Iterator<Item = (&str, &str)> + use<'_> {
-        let mut left: Vec<_> = tables.iter().flat_map(|table| self.members(table)).collect();
+        let mut left: Vec<_> =
+            ["/overrides", "/resolutions", "/pnpm/overrides"].into_iter().flat_map(|table| self.members(table)).collect();
         let mut all = Vec::new();
         while let Some((key, value)) = left.pop() {
             // The key `.` in npm's nested overrides stands for the package above it.
@@ -164,9 +162,7 @@ impl Manifest {
             all.extend(added.filter_map(|(name, spec)| Declared::of_npm(name, spec.as_str()?)).chain(Declared::of_peers(extension)));
         }
         all.extend(Declared::of_peers(&self.document));
-        all.extend(self.overrides().filter_map(|(key, spec)| Declared::of_override(key, spec, Role::Conditional)));
-        let catalogs = self.nested_entries(&["/catalog", "/catalogs", "/workspaces/catalog", "/workspaces/catalogs"]);
-        all.extend(catalogs.filter_map(|(key, spec)| Declared::of_override(key, spec, Role::Catalog)));
+        all.extend(self.overrides().filter_map(|(key, spec)| Declared::of_override(key, spec)));
         let manager = self.document["packageManager"].as_str().filter(|manager| manager.contains("://"));
         all.extend(manager.map(|manager| Declared::at(split(manager).0, manager)));
         all
@@ -287,13 +283,13 @@ impl Declared {
         })
     }
 
-    /// Reads an override or an entry of a catalog. `$name` and `-` ask for no new version.
-    fn of_override(key: &str, spec: &str, role: Role) -> Option<Self> {
+    /// Reads an override. `$name` and `-` ask for no new version.
+    fn of_override(key: &str, spec: &str) -> Option<Self> {
         let name = overridden_by(key);
         let declared = Self::of_npm(name, spec).filter(|_| !spec.starts_with('$') && spec != "-")?;
         // An override for some versions may match none. pnpm then still copies it into the lock file.
         let mention = declared.mention.or_else(|| (key != name).then(|| key.to_owned()));
-        Some(Self { mention, role: if declared.name == name { role } else { Role::Plain }, ..declared })
+        Some(Self { mention, role: if declared.name == name { Role::Conditional } else { Role::Plain }, ..declared })
     }
 
     /// Reads a requirement such as `name[extra]>=1; marker` or `name @ git+URL@revision`.
@@ -321,10 +317,10 @@ fn overridden_by(key: &str) -> &str {
     split(&last[start..]).0
 }
 
-/// Returns whether a file is a Python script, which can declare its dependencies in a comment. uv locks those in `NAME.py.lock`.
+/// Returns whether a file may be a Python script, which can declare its dependencies in a comment. uv locks those in `FILE.lock`.
 pub fn is_script(path: &Path) -> bool {
-    path.extension().is_some_and(|extension| extension == "py")
-        && !path.file_name().is_some_and(|name| name.eq_ignore_ascii_case("setup.py"))
+    let is_manifest = path.file_name().is_some_and(|name| name.eq_ignore_ascii_case("setup.py"));
+    path.extension().is_none_or(|extension| extension == "py") && !is_manifest && !is_settings_file(path)
 }
 
 /// Returns the TOML in the comment of a Python script, as PEP 723 defines it.

@@ -5,14 +5,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::{Path, PathBuf};
 
-use quorate_lockfile::declared::{Declared, Locked, Manifest, OwnPackages, Place, is_script};
+use quorate_lockfile::declared::{Catalogs, Declared, Locked, Manifest, OwnPackages, Place, is_script};
 use quorate_lockfile::decode;
 use quorate_proto::PackageType;
 
 use crate::exclusion::matcher;
 use crate::locks::{project_of, script_of};
 use crate::manifest::mentions;
-use crate::names::{self, Family, Kind, kind};
+use crate::names::{self, Family, Kind, lock_family};
 use crate::search::Found;
 use crate::{File, Origin};
 
@@ -25,6 +25,8 @@ pub(crate) struct Coverage<'a> {
     manifests: BTreeMap<&'a Path, Manifest>,
     /// What the files declare from which a manifest takes its dependencies.
     included: BTreeMap<&'a Path, Vec<Declared>>,
+    /// The catalogs, each with the file that defines them.
+    catalogs: Vec<(&'a Path, Catalogs)>,
     locks: Vec<Lock<'a>>,
     own: BTreeMap<Family, OwnPackages>,
 }
@@ -46,11 +48,9 @@ impl<'a> Coverage<'a> {
         }
         let has = |path: &Path| found.files.iter().any(|file| file.path == path);
         let is_ignored_by_npm = |path: &Path| path.ends_with("package-lock.json") && has(&path.with_file_name("npm-shrinkwrap.json"));
-        let lock = |file: &'a File| match kind(&file.path)? {
-            Kind::Lock(Some(family)) if file.origin == Origin::Found && !is_ignored_by_npm(&file.path) => {
-                Some(Lock { file, family, contents: OnceCell::new() })
-            }
-            _ => None,
+        let lock = |file: &'a File| {
+            let family = lock_family(&file.path).filter(|_| file.origin == Origin::Found && !is_ignored_by_npm(&file.path))?;
+            Some(Lock { file, family, contents: OnceCell::new() })
         };
         let included = |file: &'a File| {
             let paths = requirement_files(&file.path, manifests.get(file.path.as_path())?);
@@ -59,7 +59,8 @@ impl<'a> Coverage<'a> {
             Some((file.path.as_path(), lines.filter(|line| !line.is_empty()).flat_map(Declared::of_requirement).collect()))
         };
         let included = found.compared.iter().chain(&found.excluded_manifests).filter_map(included).collect();
-        Self { open, manifests, included, locks: found.files.iter().filter_map(lock).collect(), own }
+        let catalogs = manifests.iter().filter_map(|(path, manifest)| Some((*path, Catalogs::of(manifest)?))).collect();
+        Self { open, manifests, included, catalogs, locks: found.files.iter().filter_map(lock).collect(), own }
     }
 
     /// Returns the ecosystem of a manifest, and the directory of its nearest lock file.
@@ -100,7 +101,7 @@ impl<'a> Coverage<'a> {
             let places: Vec<_> =
                 locks.iter().filter_map(|lock| Some((lock.contents.get_or_init(|| contents(lock)), place_in(lock)?))).collect();
             let is_covered = |declared: &Declared| places.iter().any(|(locked, place)| locked.covers(declared, place));
-            let declared = self.manifests[member].declared().into_iter().chain(self.included[member].iter().cloned());
+            let declared = self.declared_in(member).into_iter();
             missing.extend(declared.filter(|declared| !is_covered(declared)).map(|declared| (member, declared)));
             if member == path && path.parent() == Some(nearest) && matches!(names::kind(path), Some(Kind::Manifest(_))) {
                 let removed = places.iter().flat_map(|(locked, place)| locked.removed_overrides(&place.roots));
@@ -108,6 +109,16 @@ impl<'a> Coverage<'a> {
             }
         }
         missing
+    }
+
+    /// Returns what the manifest at `path` declares. All catalogs of its workspace count, because clients read catalogs from different files.
+    fn declared_in(&self, path: &Path) -> BTreeSet<Declared> {
+        let manifest = &self.manifests[path];
+        let is_workspace = |directory: &&Path| self.manifests.contains_key(directory.join("pnpm-workspace.yaml").as_path());
+        let top = self.project_of(path).and_then(|(_, project)| project.ancestors().find(is_workspace).or(Some(project)));
+        let of_workspace = self.catalogs.iter().filter(|(file, _)| file.parent() == top);
+        let through_catalogs = of_workspace.flat_map(|(_, catalogs)| catalogs.applied_to(manifest).declared());
+        manifest.declared().into_iter().chain(through_catalogs).chain(self.included[path].iter().cloned()).collect()
     }
 
     /// Returns `path` and the manifests that it leads to, also through others.

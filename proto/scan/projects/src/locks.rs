@@ -8,7 +8,7 @@ use quorate_lockfile::declared::{Manifest, is_script};
 use quorate_lockfile::project::Open;
 
 use crate::manifest::{comparable, mentions, required};
-use crate::names::{Family, Kind, kind};
+use crate::names::{Family, Kind, is_unknown_lock, kind};
 
 /// The lock files of each family, by the folder of their project.
 pub(crate) struct Locks<'p> {
@@ -34,7 +34,8 @@ pub(crate) fn project_of(lock: &Path) -> &Path {
 
 /// Returns the Python script that a lock file belongs to, if it is not that of a project.
 pub(crate) fn script_of(lock: &Path) -> Option<PathBuf> {
-    Some(lock.with_extension("")).filter(|script| is_script(script) && lock.extension().is_some_and(|extension| extension == "lock"))
+    let is_of_script = is_unknown_lock(lock) || lock.to_string_lossy().ends_with(".py.lock");
+    Some(lock.with_extension("")).filter(|script| is_of_script && is_script(script))
 }
 
 impl<'p> Locks<'p> {

@@ -90,6 +90,16 @@ pub(crate) fn kind(path: &Path) -> Option<Kind> {
     })
 }
 
+/// Returns whether only its content can show if a file is a lock file. uv locks a script `NAME` in `NAME.lock`.
+pub(crate) fn is_unknown_lock(path: &Path) -> bool {
+    path.extension().is_some_and(|extension| extension == "lock") && kind(path).is_none()
+}
+
+/// Returns the family of a file that a search has taken for a lock file.
+pub(crate) fn lock_family(path: &Path) -> Option<Family> {
+    if let Some(Kind::Lock(family)) = kind(path) { family } else { is_unknown_lock(path).then_some(Family::Python) }
+}
+
 /// Whether a directory holds installed packages or a history, so that its manifests and untracked files are not the project's own.
 pub(crate) fn is_no_project(folder: &Path) -> bool {
     [".git", "node_modules", "site-packages", "dist-packages"].iter().any(|name| folder.ends_with(name))

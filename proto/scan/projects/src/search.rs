@@ -7,6 +7,7 @@ use std::sync::Arc;
 use ignore::gitignore::Gitignore;
 use ignore::{DirEntry, WalkBuilder};
 use quorate_lockfile::client_settings::is_settings_file;
+use quorate_lockfile::declared::is_lock_of_uv;
 use quorate_lockfile::project::{NAMES, Open};
 
 use crate::actions::{ActionFile, ActionSource, repository_of};
@@ -14,7 +15,7 @@ use crate::boundary::Boundary;
 use crate::exclusion::{Exclusion, matcher};
 use crate::ignored::IgnoreFiles;
 use crate::locks::{Locks, script_of};
-use crate::names::{Kind, is_no_project, kind};
+use crate::names::{Kind, is_no_project, is_unknown_lock, kind};
 use crate::read::is_missing;
 use crate::sparse::{LeftOut, Sparse};
 use crate::tracked::Tracked;
@@ -194,12 +195,15 @@ impl Root {
         let others = found.iter().filter(|path| kind(path).is_some() || !has_known_name(path));
         let mut files = sorted_out(&others.cloned().collect(), open, &self.boundary);
         files.extend(found.iter().filter_map(|path| Some(self.with_actions(path, Origin::Found, self.action_file(path)?))));
+        let is_of_uv =
+            |path: &&PathBuf| is_unknown_lock(path) && open(path).is_ok_and(|bytes| is_lock_of_uv(&String::from_utf8_lossy(&bytes)));
+        files.extend(found.iter().filter(is_of_uv).map(|path| self.file_at(path.clone())));
         let is_excluded =
             |file: &File| self.exclusion.matches(&self.path, &file.path) || self.exclusion.is_vendored(&self.path, &file.path, found, open);
         let excluded = files.extract_if(.., |file| is_excluded(file)).count();
         let is_compared =
             |path: &&PathBuf| is_settings_file(path) || is_searched_lock(path) || matches!(kind(path), Some(Kind::Manifest(_)));
-        let compared = found.iter().filter(is_compared).cloned().chain(found.iter().filter_map(|path| script_of(path)));
+        let compared = found.iter().filter(is_compared).cloned().chain(files.iter().filter_map(|file| script_of(&file.path)));
         let compared = compared.filter(|_| self.is_for_changes).map(|path| self.file_at(path));
         let (mut excluded_manifests, compared): (Vec<_>, _) = compared.partition(is_excluded);
         excluded_manifests.retain(|file| matches!(kind(&file.path), Some(Kind::Manifest(_))));
@@ -250,7 +254,9 @@ impl Root {
     /// Whether a tracked file below this root is a dependency file or a client's settings, and the user has not excluded it.
     pub(crate) fn wants(&self, path: &Path) -> bool {
         let kind = kind(path);
-        if self.excluded.is_none() || (kind.is_none() && !is_settings_file(path) && self.action_file(path).is_none()) {
+        if self.excluded.is_none()
+            || (kind.is_none() && !is_settings_file(path) && !is_unknown_lock(path) && self.action_file(path).is_none())
+        {
             return false;
         }
         // Projects that commit their installed packages also commit each package's manifest, which nothing is installed from.
@@ -331,7 +337,7 @@ fn walk(folder: &Path, excluded: Gitignore, skip: Skip) -> Walk {
 
 /// Returns whether a path is that of a file that a scan reads or compares.
 pub(crate) fn has_known_name(path: &Path) -> bool {
-    is_read(path) || is_settings_file(path)
+    is_read(path) || is_settings_file(path) || is_unknown_lock(path)
 }
 
 /// Returns whether a path is that of a dependency file, a workflow or an action manifest.

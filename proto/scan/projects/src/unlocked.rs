@@ -6,14 +6,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use quorate_lockfile::client_settings::{self, FILE_NAMES, SettingsChange};
-use quorate_lockfile::declared::Manifest;
+use quorate_lockfile::declared::{Manifest, is_script};
 use quorate_lockfile::project::{Item, Open};
 use quorate_lockfile::{decode, unanswered};
 
 use crate::File;
 use crate::coverage::{Coverage, parse, requirement_files};
 use crate::earlier::Earlier;
-use crate::names::{Kind, kind};
+use crate::names::lock_family;
 use crate::read::is_missing;
 use crate::search::Found;
 use crate::tracked::Tracked;
@@ -28,7 +28,7 @@ pub(crate) fn changes(folder: &Earlier, now: &Found, then: &Found, above: &[File
     let change_of =
         |file: &File| if is_searched_lock(&file.path) { change_of_lock(file, folder) } else { change_of_settings(file, folder) };
     let mut items: Vec<_> = files.filter_map(change_of).collect();
-    for item in of_manifests(folder, now, then, notes) {
+    for item in of_manifests(folder, now, then, notes).into_iter().chain(unlocked_scripts(now, then)) {
         if items.iter().all(|other| other.file != item.file) {
             items.push(item);
         }
@@ -58,7 +58,7 @@ fn change_of_settings(file: &File, folder: &Earlier) -> Option<Item> {
     let then = folder.open(path);
     // An untracked file is no part of the change. CI jobs often write one.
     let was_committed = !then.as_ref().is_err_and(is_missing);
-    let has_shared_settings = || client_settings::is_settings_file(path) && (was_committed || Tracked::has(path));
+    let has_shared_settings = || (client_settings::is_settings_file(path) || is_script(path)) && (was_committed || Tracked::has(path));
     let now = match now {
         Err(error) if is_missing(&error) => Vec::new(),
         // A link out of the project leads to the user's own settings.
@@ -72,6 +72,16 @@ fn change_of_settings(file: &File, folder: &Earlier) -> Option<Item> {
         SettingsChange::Whole => "a package client runs it or takes settings from it, and its content cannot be checked".to_owned(),
     };
     Some(for_review(file, reason))
+}
+
+/// Returns an item for each Python script that still has dependencies, and has lost its lock file.
+fn unlocked_scripts(now: &Found, then: &Found) -> impl Iterator<Item = Item> {
+    let has_lost_lock = |script: &&File| is_script(&script.path) && now.compared.iter().all(|file| file.path != script.path);
+    let scripts = then.compared.iter().filter(has_lost_lock).map(|script| File { sparse: now.sparse.clone(), ..script.clone() });
+    let has_dependencies = |script: &File| {
+        script.open(&script.path).is_ok_and(|bytes| parse(&script.path, &bytes).is_none_or(|manifest| !manifest.declared().is_empty()))
+    };
+    scripts.filter(has_dependencies).map(|script| for_review(&script, "no lock file pins its dependencies any longer".to_owned()))
 }
 
 fn for_review(file: &File, reason: String) -> Item {
@@ -116,7 +126,7 @@ fn of_manifests(folder: &Earlier, now: &Found, then: &Found, notes: &mut BTreeSe
         let mut included = python.iter().flat_map(|manifest| requirement_files(&file.path, manifest));
         !folder.has_same(&file.path, &content) || included.any(|path| !folder.has_same(&path, &file.open(&path)))
     };
-    let locks = now.files.iter().chain(&then.files).filter(|file| matches!(kind(&file.path), Some(Kind::Lock(Some(_)))));
+    let locks = now.files.iter().chain(&then.files).filter(|file| lock_family(&file.path).is_some());
     let changed: BTreeSet<_> = files().chain(&then.compared).chain(locks).filter(is_changed).map(|file| file.path.as_path()).collect();
     if changed.is_empty() {
         return Vec::new();
@@ -126,7 +136,11 @@ fn of_manifests(folder: &Earlier, now: &Found, then: &Found, notes: &mut BTreeSe
     let mut names = BTreeMap::<_, BTreeSet<_>>::new();
     for File { path, .. } in &now.compared {
         let Some((ecosystem, project)) = coverage.project_of(path) else { continue };
-        let missing = if changed.iter().any(|file| file.starts_with(project)) { coverage.missing(path) } else { continue };
+        let missing = if changed.iter().any(|file| file.starts_with(project) || file.ends_with("pnpm-workspace.yaml")) {
+            coverage.missing(path)
+        } else {
+            continue;
+        };
         let known = if missing.is_empty() { continue } else { earlier.missing(path) };
         for (member, declared) in missing.difference(&known) {
             if !declared.is_feature_of_crate(ecosystem) {

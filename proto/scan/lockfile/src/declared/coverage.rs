@@ -80,8 +80,8 @@ impl Locked {
             "package-lock.json" | "npm-shrinkwrap.json" => Client::Npm(npm_document(text)),
             "yarn.lock" => Client::Yarn,
             "bun.lock" => Client::Bun,
-            _ if file_name == "uv.lock" || file_name.ends_with(".py.lock") => Client::Uv,
             _ if file_name.starts_with("pnpm-lock.") => Client::Pnpm,
+            _ if file_name == "uv.lock" || (kind == PackageType::Pypi && is_lock_of_uv(text)) => Client::Uv,
             _ => Client::Other,
         };
         let has_unread_entries = entries.as_ref().is_none_or(|entries| entries.iter().any(|entry| entry.unread.is_some()));
@@ -115,7 +115,7 @@ impl Locked {
             (Role::Feature(_), _) => self.kind != PackageType::Cargo,
             // Yarn installs no peer dependencies.
             (Role::Peer, Client::Yarn) => true,
-            (Role::Conditional | Role::Catalog, _) if !self.versions.contains_key(&name) => !self.has_unread_entries,
+            (Role::Conditional, _) if !self.versions.contains_key(&name) => !self.has_unread_entries,
             _ if self.is_local(declared, &name, place) || self.is_overridden(declared, place) => true,
             _ => {
                 self.has_followed(declared, &name) || (self.has_match(&self.versions, &name, declared) && self.is_answered(declared, place))
@@ -197,7 +197,6 @@ impl Locked {
     fn is_overridden(&self, declared: &Declared, place: &Place<'_>) -> bool {
         let name = match &declared.role {
             Role::Direct(key, _) => key,
-            Role::Catalog => &declared.name,
             Role::Plain if self.kind == PackageType::Pypi => &declared.name,
             _ => return false,
         };
@@ -246,7 +245,7 @@ impl Locked {
             (Role::Direct(key, _), Client::Npm(lock)) => is_in_place(key, lock),
             (Role::Peer, Client::Npm(lock)) => is_in_place(&declared.name, lock),
             (Role::Direct(key, spec), Client::Yarn) => has_entry(key, spec),
-            (Role::Conditional | Role::Catalog, Client::Yarn) => has_entry(&declared.name, range),
+            (Role::Conditional, Client::Yarn) => has_entry(&declared.name, range),
             _ => true,
         }
     }
@@ -271,4 +270,9 @@ impl Locked {
 
 fn comparable(kind: PackageType, name: &str) -> String {
     if kind == PackageType::Pypi { normal(name) } else { name.to_owned() }
+}
+
+/// Returns whether a text looks like a lock file of uv that has a package.
+pub fn is_lock_of_uv(text: &str) -> bool {
+    text.contains("[[package]]") && text.contains("\nsource = {")
 }

@@ -399,23 +399,38 @@ fn removing_an_override_counts_while_the_lock_file_records_it() {
 }
 
 #[test]
-fn an_override_replaces_an_entry_of_a_catalog() {
+fn a_version_from_a_catalog_counts_where_a_manifest_uses_it() {
     let lock = pnpm_lock(".", "lib@1.2.0", "integrity: a");
-    for (settings, counts) in [("catalog: {lib: 1.1.0}", true), ("catalog: {lib: 1.1.0}\noverrides: {lib: 1.2.0}", false)] {
-        assert_eq!(is_reported(&[("pnpm-lock.yaml", &lock)], "pnpm-workspace.yaml", "", settings), counts, "{settings}");
+    let catalogs = "catalog: {lib: 1.2.0}\ncatalogs: {old: {lib: 1.1.0}}";
+    let using = |spec: &str| json!({ "dependencies": { "lib": spec } }).to_string();
+    for (change, counts) in [
+        (("pnpm-workspace.yaml", "catalog: {lib: 1.1.0}"), true),
+        (("pnpm-workspace.yaml", "catalog: {lib: 1.1.0}\noverrides: {lib: 1.2.0}"), false),
+        (("pnpm-workspace.yaml", "catalog: {lib: ^1.0.0, unused: 1.0.0}"), false),
+        (("package.json", &using("catalog:old")), true),
+    ] {
+        let repository =
+            Repository::with(&[("pnpm-lock.yaml", &lock), ("pnpm-workspace.yaml", catalogs), ("package.json", &using("catalog:"))]);
+        repository.write(&[change]);
+        assert_eq!(repository.changed(""), Vec::from_iter(counts.then_some("unread package.json")), "{change:?}");
     }
 }
 
 #[test]
 fn a_python_script_is_compared_with_its_own_lock_file() {
     let lock = "version = 1\n[[package]]\nname = 'lib'\nversion = '1.2.0'\nsource = { registry = 'https://registry.example/' }\n";
-    let locks = [("tool.py.lock", lock), ("requirements.txt", "lib==1.2.1")];
+    let locks = [("tool.py.lock", lock), ("tool.lock", lock), ("flake.lock", "{}"), ("requirements.txt", "lib==1.2.1")];
     let script = |line: &str| format!("# /// script\r\n# {line}\r\n# ///\r\nimport lib\r\n");
     for (line, counts) in [
         ("dependencies = ['lib>=1']", false),
         ("dependencies = ['lib==1.2.1']", true),
         ("tool.uv.index = [{ url = 'https://other.example/' }]", true),
     ] {
-        assert_eq!(is_reported(&locks, "tool.py", &script("dependencies = ['lib']"), &script(line)), counts, "{line}");
+        for name in ["tool.py", "tool"] {
+            assert_eq!(is_reported(&locks, name, &script("dependencies = ['lib']"), &script(line)), counts, "{name}: {line}");
+        }
     }
+    let repository = Repository::with(&[&locks[..], &[("tool", &script("dependencies = ['lib']"))]].concat());
+    repository.git(&["rm", "tool.lock"]);
+    assert_eq!(repository.changed(""), ["unread tool"]);
 }
