@@ -184,11 +184,14 @@ fn a_line_added_to_the_bundle_is_held_on_the_clock_of_its_commit() {
 }
 
 #[test]
-fn the_age_of_a_tag_in_the_workflow_does_not_count_for_its_commit() {
+fn an_unpinned_action_is_held_only_for_a_risk_signal_however_old_its_line_is() {
     let project = WorkflowProject::default();
-    project.host.bundled("acme/greet");
-    project.uses(&["acme/greet@v1.0.0"]);
+    let action = project.host.bundled("acme/greet");
+    project.uses(&["acme/greet@v1"]);
     project.commit(300);
+    assert_eq!(results(&project, &[]), ["acme/greet pass unpinned-action"]);
+    action.publish("v1.0.1", &action.commit(&[("dist/index.js", "other();\n")]));
+    project.empty_cache();
     assert_eq!(results(&project, &[]), ["acme/greet hold unpinned-action"]);
 }
 

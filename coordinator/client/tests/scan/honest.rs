@@ -124,3 +124,39 @@ fn one_step_accepts_all_findings_of_the_report_that_was_reviewed() {
     assert_eq!(scan(&world, &[option]).0, Some(0));
     assert_eq!(scan(&world, &[]).0, Some(0));
 }
+
+#[test]
+fn a_release_without_a_tag_passes_if_only_its_type_declarations_are_generated() {
+    for (path, expected) in [("dist/index.d.ts", "pass"), ("dist/index.js", "hold")] {
+        let mut world = World::new(Lock::Npm);
+        release(&mut world, "1.0.0", CODE, &[(path, "export let one;\n")], 700);
+        let pin = release(&mut world, "1.1.0", "changed();\n", &[(path, "export let two;\n")], 100);
+        git(&world.path("forge/bravo"), &["tag", "--delete", "v1.1.0"]);
+        world.pin(&[pin]);
+        assert_eq!(status(&world), expected, "{path}");
+    }
+}
+
+#[test]
+fn the_first_release_of_a_fork_is_not_judged_by_the_tags_of_the_original() {
+    let mut world = pinning(CODE);
+    let manifest = json!({ "name": "fork", "version": "1.1.0", "repository": "https://github.com/example/bravo" }).to_string();
+    let pin = world.upload_with("fork", "1.1.0", "changed();\n", &files(&[("package.json", &manifest)]), 100);
+    world.pin(&[pin]);
+    assert_eq!(status(&world), "pass");
+}
+
+#[test]
+fn a_release_is_compared_with_earlier_ones_that_do_not_name_its_repository() {
+    let built = format!("{CODE}table();\n");
+    for (earlier, expected) in [(built.as_str(), "pass"), (CODE, "fail")] {
+        let mut world = World::new(Lock::Npm);
+        let manifest = json!({ "name": "bravo", "version": "1.0.0" }).to_string();
+        world.tag("bravo", "1.0.0", CODE, 900);
+        world.upload_with("bravo", "1.0.0", earlier, &files(&[("package.json", &manifest)]), 900);
+        world.tag("bravo", "1.1.0", CODE, 100);
+        let pin = world.upload("bravo", "1.1.0", &built, 100);
+        world.pin(&[pin]);
+        assert_eq!(status(&world), expected, "{earlier}");
+    }
+}

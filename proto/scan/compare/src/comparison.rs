@@ -61,8 +61,7 @@ pub struct SourceComparison {
     /// The previous releases, nearest first. May be empty if the commit accounts for every file of the package, because they are not needed
     /// then.
     pub previous: Arc<[PreviousRelease]>,
-    /// The files of the previous release, if no commit was found for it or for this release. Files that the previous release already had
-    /// are not treated as new.
+    /// The files of the previous release, if its own repository has no commit for it. Files that it already had are not treated as new.
     previous_upload: Option<Arc<Baseline>>,
     /// Where each file of the package came from, such as the commit or the packaging tool.
     pub origins: FileOrigins,
@@ -181,14 +180,18 @@ impl SourceComparison {
             dropped_provenance = Box::pin(context.verifier.dropped_provenance(&artifact, &history.releases, &history.established)).await?;
         }
         let previous = history.known_previous();
-        let baselines: Vec<_> = previous.iter().map(|release| &release.baseline).collect();
-        let origins = FileOrigins::of(&Evidence {
-            packer: packaging,
-            published: &published,
-            tree: &commit_files,
-            baselines: &baselines,
-            rebuilt: None,
-        });
+        let origins_after = |baselines: &[&Baseline]| {
+            FileOrigins::of(&Evidence { packer: packaging, published: &published, tree: &commit_files, baselines, rebuilt: None })
+        };
+        let mut origins = origins_after(&previous.iter().map(|release| &release.baseline).collect::<Vec<_>>());
+        let mut previous_upload = None;
+        // A repository that earlier releases do not name must not flag code in which they differ from it too.
+        if let Some(own) = located.candidates.first().filter(|_| previous.is_empty() && origins.has_new_code())
+            && let Some(earlier) = Box::pin(history.known_or_nearest(Some(&own.source.uri))).await?.pop()
+        {
+            origins = origins_after(&[&earlier.baseline]);
+            previous_upload = Some(Arc::new(earlier.baseline));
+        }
         // A commit whose manifest has the version can be followed by others with the same version, which an outdated mirror lacks.
         let is_named = located.candidates.first().is_some_and(|own| own.source.found_by != FoundBy::ManifestHistory);
         let is_settled = is_versioned && (is_named || !origins.has_open_code());
@@ -212,7 +215,7 @@ impl SourceComparison {
             located,
             commit_files: Arc::new(commit_files),
             previous: previous.into(),
-            previous_upload: None,
+            previous_upload,
             origins,
             as_previous,
             is_rollback,

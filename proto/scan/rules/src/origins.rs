@@ -22,6 +22,7 @@ pub(crate) mod unreferenced;
 mod version_files;
 
 use std::collections::{BTreeSet, HashMap, HashSet};
+use std::sync::OnceLock;
 
 use quorate_proto::account::{Change, Effect, Origins};
 
@@ -30,6 +31,7 @@ use crate::commit_files::CommitFiles;
 use crate::contents::file_kinds::{is_compiled, is_named_as_document};
 use crate::contents::{Contents, Declared, Field, PackageFile, PackagingRules, REGISTRY_ENTRY, Role};
 use crate::releases::baseline::Baseline;
+use crate::syntax::is_declarations_only;
 use generated::{Generated, Known};
 
 /// Everything that can explain the files of a published package.
@@ -64,6 +66,8 @@ pub struct FileOrigins {
     ///
     /// Such files appear when a maintainer publishes from a stale checkout.
     pub(crate) stale: BTreeSet<usize>,
+    /// The indices of the documents and type declarations that nothing names. They are searched on first use.
+    unnamed: OnceLock<BTreeSet<usize>>,
 }
 
 /// A published file or manifest field that neither the commit, a rebuild, the packaging tool nor an earlier release explains.
@@ -125,11 +129,16 @@ impl FileOrigins {
         // In a package that can run any file, a declaration that nothing names is still worth a short hold.
         let new: HashSet<_> =
             self.open.iter().filter(|open| !open.is_generated && open.change.effect.accuses()).map(|open| &open.change.member).collect();
-        if !new.is_empty() {
-            let mut declarations = evidence.published.unnamed_declarations();
-            declarations.retain(|place| new.contains(&evidence.published.members[*place].packed.name));
-            self.set_aside(evidence.published, declarations);
-        }
+        let published = evidence.published;
+        let is_new_declaration =
+            |place: &usize| new.contains(&published.members[*place].packed.name) && self.is_only_types(published, *place);
+        self.set_aside(published, self.unproven.iter().copied().filter(is_new_declaration).collect());
+    }
+
+    /// Returns whether the file with this index is a type declaration that neither code nor a manifest names.
+    pub(crate) fn is_only_types(&self, published: &Contents, place: usize) -> bool {
+        let member = &published.members[place];
+        is_declarations_only(&member.path, member.content()) && self.unnamed.get_or_init(|| published.unnamed_files()).contains(&place)
     }
 
     /// Stops counting the files that the commit lacks as new code, if they are all harmless for the same reason.

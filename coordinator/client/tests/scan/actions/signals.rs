@@ -131,6 +131,9 @@ fn a_tag_that_has_moved_to_a_newer_release_is_checked_by_a_second_scan_too() {
     for _ in 0..2 {
         screen(&project, &["--since=HEAD"], 3);
     }
+    action.tag("v1", &action.commit_of("v1.0.0"));
+    let restored = screen(&project, &[], 3);
+    assert!(!restored.contains(&format!("uses: acme/plain@{}", action.commit_of("v1.1.0"))), "{restored}");
 }
 
 #[test]

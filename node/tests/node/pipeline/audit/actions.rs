@@ -45,6 +45,14 @@ fn an_ordinary_upgrade_passes_with_a_rebuild_even_if_its_bundle_is_unchanged() {
 }
 
 #[test]
+fn an_unpinned_action_is_rebuilt_although_it_is_not_held() {
+    let (project, action) = project_with_bundle();
+    action.tampered_release("v1.1.0");
+    project.uses(&["acme/greet@v1"]);
+    rebuild(&project, &[], 1);
+}
+
+#[test]
 fn a_line_added_to_the_bundle_fails_directly_and_through_a_composite_action() {
     let (project, action) = project_with_bundle();
     action.tampered_release("v1.1.0");

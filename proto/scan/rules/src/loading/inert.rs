@@ -70,14 +70,6 @@ impl Contents {
         inert
     }
 
-    /// Returns the indices of the type declarations that neither code nor a manifest names.
-    pub(crate) fn unnamed_declarations(&self) -> BTreeSet<usize> {
-        let is_declarations = |member: &PackageFile| is_declarations_only(&member.path, member.content());
-        let mut places = if self.members.iter().any(is_declarations) { self.unnamed_files() } else { BTreeSet::new() };
-        places.retain(|place| is_declarations(&self.members[*place]));
-        places
-    }
-
     /// Returns whether `member` is C or C++ that Cython wrote, and that is in a wheel. Installers compile nothing in a wheel.
     fn is_cython_output(&self, member: &PackageFile, extension_modules: &HashSet<(&str, &str)>) -> bool {
         extension(&self.file) == "whl"

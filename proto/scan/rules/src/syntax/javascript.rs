@@ -2,7 +2,7 @@
 //!
 //! All functions here recurse as deeply as their input is nested, so they must run on the stack that the parent module provides.
 
-use std::collections::HashSet;
+use std::collections::{BTreeSet, HashSet};
 use std::ops::Range;
 
 use oxc_allocator::Allocator;
@@ -73,13 +73,14 @@ pub(super) fn is_same_program(dialect: Dialect, before: &str, after: &str) -> Op
     Some(parse(&allocator, dialect, before, FOR_FACTS)?.content_eq(&parse(&allocator, dialect, after, FOR_FACTS)?))
 }
 
-/// Like [`is_same_program`], but `after` must not have a new comment either.
+/// Like [`is_same_program`], but `after` must not have a new comment either. The line of a comment may be cut short.
 pub(super) fn only_lacks_comments(dialect: Dialect, before: &str, after: &str) -> Option<bool> {
     let allocator = Allocator::new();
     let before = parse(&allocator, dialect, before, FOR_FACTS)?;
     let after = parse(&allocator, dialect, after, FOR_FACTS)?;
-    let known: HashSet<_> = comments(&before).flat_map(str::lines).collect();
-    Some(before.content_eq(&after) && comments(&after).flat_map(str::lines).all(|line| known.contains(line)))
+    let known: BTreeSet<_> = comments(&before).flat_map(str::lines).collect();
+    let is_known = |line: &str| known.range(line..).next().is_some_and(|whole| whole.starts_with(line));
+    Some(before.content_eq(&after) && comments(&after).flat_map(str::lines).all(is_known))
 }
 
 pub(super) fn formatted(dialect: Dialect, text: &str) -> Option<String> {

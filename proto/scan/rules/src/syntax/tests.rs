@@ -173,6 +173,7 @@ fn nothing_but_comments_may_be_missing() {
     let committed = b"// why\ncheck(); // now\n\n/*\nold();\n*/\nrun(`\n// text\n`);\n";
     let is_stripped = |published: &str| only_lacks_comments("a.js", committed, published.as_bytes());
     assert!(is_stripped("\ncheck();\nrun(`\n// text\n`);\n"));
+    assert!(is_stripped("// wh\ncheck();\nrun(`\n// text\n`);\n"));
     for published in
         ["run(`\n// text\n`);", "check();\nold();\nrun(`\n// text\n`);", "check();\nrun(`\n`);", "// new\ncheck();\nrun(`\n// text\n`);"]
     {

@@ -2,6 +2,7 @@
 
 use quorate_proto::version::list_order;
 use quorate_rules::contents::Contents;
+use quorate_rules::contents::file_kinds::names_a_platform;
 use quorate_rules::judge::source_status::CommitMatch;
 use quorate_rules::origins::commit_files::CommitFiles;
 use quorate_rules::releases::baseline::Baseline;
@@ -12,8 +13,9 @@ use quorate_rules::signals::settled::has_new_script;
 use super::{Listing, ReleaseHistory, has, owner};
 use crate::comparison::contents_of;
 use crate::comparison::context::Context;
-use crate::comparison::locate::Located;
+use crate::comparison::locate::{Located, Rewrite};
 use crate::error::{InspectError, answered};
+use crate::git::Wanted;
 use crate::memory::PreviousRelease;
 use crate::registry::Artifact;
 use crate::source::Candidate;
@@ -37,8 +39,8 @@ pub(super) async fn tagged_versions(context: &Context, artifact: &Artifact) -> R
 impl ReleaseHistory {
     /// Returns the previous releases if the search for them has already run, and otherwise searches for only the nearest one.
     ///
-    /// `home` is the repository of the release being checked, if it is trusted as the package's own. It is searched as a fallback, because
-    /// it may have the commits of earlier releases that do not name it.
+    /// `home` is the repository of the release being checked. It is searched as a fallback, because it may have the commits of earlier
+    /// releases that do not name it.
     pub(crate) async fn known_or_nearest(&self, home: Option<&String>) -> Result<Vec<PreviousRelease>, InspectError> {
         let walk = match self.previous.get() {
             Some(walk) => walk,
@@ -108,13 +110,19 @@ impl ReleaseHistory {
     }
 
     /// Returns whether the registry lists no earlier release, although the repository that this release names has a tag for one.
+    ///
+    /// The first release of a fork often names the original's repository, whose tags are those of another package.
     pub(crate) async fn has_only_lower_tags(&self) -> Result<bool, InspectError> {
         if !self.founders().is_empty() {
             return Ok(false);
         }
         let package = &self.artifact.release.package;
         let is_lower = |version: &String| Some(package.version_order()?.compare(version, package.version()?)?.is_lt());
-        Ok(tagged_versions(&self.context, &self.artifact).await?.iter().any(|version| is_lower(version) == Some(true)))
+        let lower = tagged_versions(&self.context, &self.artifact).await?.into_iter().filter(|version| is_lower(version) == Some(true));
+        let Some(version) = lower.max_by(|one, other| list_order(package.version_order(), one, other)) else { return Ok(false) };
+        let wanted = Wanted { version, commit: None, ..self.artifact.registry.wanted_without_members().await };
+        let located = Box::pin(self.context.services.locate(&wanted, None, &self.named()[..1])).await?;
+        Ok(located.manifest != Rewrite::Generated || names_a_platform(&package.path()))
     }
 
     /// Returns the nearest previous release that the registry still serves, without searching for its commit.

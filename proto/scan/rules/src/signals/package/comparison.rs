@@ -64,8 +64,13 @@ impl<'a> ReleaseComparison<'a> {
     }
 
     /// Returns the code files that are not in the commit, not in a rebuild and not in the earlier release, each with its index.
-    pub(super) fn changed(&self) -> impl Iterator<Item = (usize, &'a PackageFile)> {
+    pub(super) fn changed_with_types(&self) -> impl Iterator<Item = (usize, &'a PackageFile)> {
         self.unproven().filter(|(_, member)| !self.nearest.has(member))
+    }
+
+    /// Like [`Self::changed_with_types`], but without the type declarations that nothing names, because they do not run.
+    pub(super) fn changed(&self) -> impl Iterator<Item = (usize, &'a PackageFile)> {
+        self.changed_with_types().filter(|(place, _)| !self.origins.is_only_types(self.evidence.published, *place))
     }
 
     /// Returns whether the release has code that is not in the commit, not in a rebuild and not in the earlier release.

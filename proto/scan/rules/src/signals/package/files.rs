@@ -37,8 +37,7 @@ impl<'a> ReleaseComparison<'a> {
         let counterparts = Counterparts::of(self.nearest, self.evidence.published);
         let known_words = LazyCell::new(|| self.known_words());
         let inert = LazyCell::new(|| self.evidence.inert_files());
-        let declarations = LazyCell::new(|| self.evidence.published.unnamed_declarations());
-        let (mut found, mut unexplained, mut harmless) = (Vec::new(), BTreeSet::new(), self.origins.stray.clone());
+        let (mut found, mut unexplained) = (Vec::new(), BTreeSet::new());
         for (place, member) in self.changed() {
             if self.origins.stale.contains(&place) {
                 found.push(Departure::new(Weight::Downgraded, DepartureKind::OldCode).about(&member.path));
@@ -53,7 +52,6 @@ impl<'a> ReleaseComparison<'a> {
             match self.evidence.could_be_generated(member, Known::SourceChanges { counterpart: counterparts.find(member), changes }) {
                 Generated::Usually => {
                     let kind = self.unprompted_change(member, changes, &|| self.has_foreign_words(member, changes, &known_words));
-                    let kind = kind.filter(|_| !declarations.contains(&place));
                     found.extend(kind.map(|kind| Departure::new(Weight::Downgraded, kind).about(&member.path)));
                 }
                 _ if inert.contains(&place) => {}
@@ -61,11 +59,10 @@ impl<'a> ReleaseComparison<'a> {
                     found.push(Departure::new(Weight::Notable, DepartureKind::UnexplainedMember).about(&member.path));
                 }
                 Generated::Newly => found.push(Departure::new(Weight::Notable, DepartureKind::NewlyGenerated).about(&member.path)),
-                _ if declarations.contains(&place) => _ = harmless.insert(place),
                 Generated::Unclear | Generated::Unlikely | Generated::No => _ = unexplained.insert(place),
             }
         }
-        let stray = &unreferenced::among(self.evidence, &(&unexplained | &self.origins.stray)) | &harmless;
+        let stray = &unreferenced::among(self.evidence, &(&unexplained | &self.origins.stray)) | &self.origins.stray;
         let about = |weight, kind| move |place: &usize| Departure::new(weight, kind).about(&members[*place].path);
         found.extend(stray.iter().map(about(Weight::Notable, DepartureKind::StrayMember)));
         found.extend(unexplained.difference(&stray).map(about(Weight::Downgraded, DepartureKind::UnexplainedMember)));

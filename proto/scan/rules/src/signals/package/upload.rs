@@ -55,11 +55,12 @@ impl<'a> ReleaseComparison<'a> {
         let commands: Vec<_> = published.fields().filter(is_known_script).map(|field| field.value.as_str()).collect();
         let is_known_hook = |member: &PackageFile| member.is_automatic_hook() && self.nearest.has_path(member);
         let hooks: Vec<_> = (0..published.members.len()).filter(|place| is_known_hook(&published.members[*place])).collect();
-        if (commands.is_empty() && hooks.is_empty()) || !self.has_changed_code() {
+        if (commands.is_empty() && hooks.is_empty()) || self.changed_with_types().next().is_none() {
             return Vec::new();
         }
         let run = install_files::run_by(published, commands.into_iter(), hooks);
-        let changed = self.changed().filter(|(place, member)| run.contains(place) && !self.evidence.only_states_the_version(member, None));
+        let changed =
+            self.changed_with_types().filter(|(place, member)| run.contains(place) && !self.evidence.only_states_the_version(member, None));
         changed.map(|(_, member)| Departure::new(Weight::Notable, DepartureKind::ChangedInstallFile).about(&member.path)).collect()
     }
 

@@ -60,7 +60,9 @@ impl Reference<'_> {
             Some(TagMove { tag, from: Some(from), .. }) => {
                 let message = the_tag(tag).then(" has moved from the commit ").quoting(short(from)).then(" to ").quoting(self.commit());
                 let mut problem = Problem::new(Kind::MovedTag, tag, message.then("."));
-                problem.finding.replacement = self.pinning_line(from, Some(tag));
+                // The tag may have reached `from` only recently, in an attack that this move undoes.
+                let long_used = self.resolution.advanced_from.as_ref().unwrap_or(from);
+                problem.finding.replacement = self.pinning_line(long_used, Some(tag)).filter(|_| *long_used != self.resolution.commit);
                 Some(problem)
             }
             Some(TagMove { tag, .. }) => {
