@@ -13,6 +13,7 @@ use quorate_lockfile::{decode, unanswered};
 use crate::File;
 use crate::coverage::{Coverage, parse, requirement_files};
 use crate::earlier::Earlier;
+use crate::locks::script_of;
 use crate::names::lock_family;
 use crate::read::is_missing;
 use crate::search::Found;
@@ -28,7 +29,7 @@ pub(crate) fn changes(folder: &Earlier, now: &Found, then: &Found, above: &[File
     let change_of =
         |file: &File| if is_searched_lock(&file.path) { change_of_lock(file, folder) } else { change_of_settings(file, folder) };
     let mut items: Vec<_> = files.filter_map(change_of).collect();
-    for item in of_manifests(folder, now, then, notes).into_iter().chain(unlocked_scripts(now, then)) {
+    for item in of_manifests(folder, now, then, notes).into_iter().chain(unlocked_scripts(now, then)).chain(orphaned_locks(folder, now)) {
         if items.iter().all(|other| other.file != item.file) {
             items.push(item);
         }
@@ -84,6 +85,13 @@ fn unlocked_scripts(now: &Found, then: &Found) -> impl Iterator<Item = Item> {
     scripts.filter(has_dependencies).map(|script| for_review(&script, "no lock file pins its dependencies any longer".to_owned()))
 }
 
+/// Returns an item for each lock file whose script is gone. uv runs a renamed script without its lock file.
+fn orphaned_locks(folder: &Earlier, now: &Found) -> impl Iterator<Item = Item> {
+    let is_orphaned =
+        |lock: &&File| script_of(&lock.path).is_some_and(|script| lock.open(&script).is_err() && folder.open(&script).is_ok());
+    now.files.iter().filter(is_orphaned).map(|lock| for_review(lock, "its script is gone: rename or remove it too".to_owned()))
+}
+
 fn for_review(file: &File, reason: String) -> Item {
     let mut item = Item::unread(&file.path, Some(1), reason);
     item.entry.make_reviewable(file.digest_of(&file.path));
@@ -136,6 +144,10 @@ fn of_manifests(folder: &Earlier, now: &Found, then: &Found, notes: &mut BTreeSe
     let mut names = BTreeMap::<_, BTreeSet<_>>::new();
     for File { path, .. } in &now.compared {
         let Some((ecosystem, project)) = coverage.project_of(path) else { continue };
+        // A manifest that the lock file does not cover, such as an example's, counts only if another manifest installs it.
+        if path.parent() != Some(project) && now.files.iter().any(|file| file.path == *path) {
+            continue;
+        }
         let missing = if changed.iter().any(|file| file.starts_with(project) || file.ends_with("pnpm-workspace.yaml")) {
             coverage.missing(path)
         } else {

@@ -433,4 +433,15 @@ fn a_python_script_is_compared_with_its_own_lock_file() {
     let repository = Repository::with(&[&locks[..], &[("tool", &script("dependencies = ['lib']"))]].concat());
     repository.git(&["rm", "tool.lock"]);
     assert_eq!(repository.changed(""), ["unread tool"]);
+    repository.git(&["reset", "--hard"]);
+    repository.git(&["mv", "tool", "renamed"]);
+    assert_eq!(repository.changed(""), ["unread tool.lock"]);
+}
+
+#[test]
+fn an_upgrade_does_not_stop_for_an_example_that_its_lock_file_never_covered() {
+    let example = ("examples/a/package.json", r#"{"dependencies": {"lib": "1"}}"#);
+    let repository = Repository::with(&[example, ("package.json", "{}"), ("package-lock.json", &npm_lock("1.2.0", ""))]);
+    repository.write(&[("package-lock.json", &npm_lock("2.0.0", ""))]);
+    assert_eq!(repository.changed(""), ["lib 1.2.0>2.0.0"]);
 }
