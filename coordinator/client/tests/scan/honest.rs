@@ -42,6 +42,7 @@ fn a_file_that_cannot_run_is_held_only_for_a_short_time() {
         (settings, 3, "pass"),
         (declarations, 1, "hold"),
         (declarations, 3, "pass"),
+        (("extra.d.ts", INJECTED), 3, "fail"),
         (("extra.js", INJECTED), 3, "fail"),
     ] {
         let mut world = pinning(LOADER);
@@ -78,7 +79,8 @@ fn a_new_repository_of_the_same_owner_that_has_no_mirror_is_an_error() {
 
 #[test]
 fn a_package_that_is_split_off_needs_only_a_short_hold_if_the_commit_has_it() {
-    for (published, is_held) in [(CODE, false), (INJECTED, true)] {
+    let capable = "require('child_process');\n";
+    for (source, published, is_held) in [(CODE, CODE, false), (CODE, INJECTED, true), (capable, capable, true)] {
         let mut world = pinning(CODE);
         let manifest = |name: &str, dependencies: Value| {
             json!({ "name": name, "version": "1.1.0", "repository": "https://github.com/example/bravo", "dependencies": dependencies })
@@ -86,7 +88,7 @@ fn a_package_that_is_split_off_needs_only_a_short_hold_if_the_commit_has_it() {
         };
         let [parent, core] = [manifest("bravo", json!({ "core": "1.1.0" })), manifest("core", json!({}))];
         let repository = world.path("forge/bravo");
-        committed(&repository, &[("package.json", parent.as_str()), ("core/package.json", &core), ("core/index.js", CODE)], 4);
+        committed(&repository, &[("package.json", parent.as_str()), ("core/package.json", &core), ("core/index.js", source)], 4);
         git(&repository, &["tag", "v1.1.0"]);
         let core = world.upload_with("core", "1.1.0", published, &files(&[("package.json", &core)]), 3);
         let parent = world.upload_with("bravo", "1.1.0", CODE, &files(&[("package.json", &parent)]), 3);

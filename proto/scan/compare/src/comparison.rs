@@ -25,6 +25,7 @@ use quorate_rules::judge::source_status::{CommitMatch, RepositoryStatus, SourceS
 use quorate_rules::origins::commit_files::CommitFiles;
 use quorate_rules::origins::{Evidence, FileOrigins};
 use quorate_rules::releases::baseline::Baseline;
+use quorate_rules::signals::has_only_plain_code;
 
 use crate::error::InspectError;
 use crate::git::Upstream;
@@ -248,6 +249,11 @@ impl SourceComparison {
     /// Returns the release's commit if it was identified by version, as with a tag or a manifest, and not only by similar content.
     pub fn versioned_commit(&self) -> Option<&Candidate> {
         self.located.candidates.first().filter(|_| self.status.commit_match() == Some(CommitMatch::Versioned))
+    }
+
+    /// Returns whether this is a package's first release, and has no capability, install script or hidden code.
+    pub(crate) fn is_plain_first_release(&self) -> bool {
+        self.history.is_first() && has_only_plain_code(&self.published, self.artifact.packaging)
     }
 
     /// Returns whether building the commit that was found can produce a package with this release's name and version.

@@ -43,6 +43,8 @@ pub struct Inspection {
     pub is_repository_unread: bool,
     /// Whether the release's tooling generates its manifest, so that no rebuild of its commit can produce the package.
     pub has_generated_manifest: bool,
+    /// Whether this is a package's first release, and has no capability, install script or hidden code.
+    pub is_plain_first_release: bool,
     /// The downloaded package, for comparing it with other releases. `None` if it was not downloaded.
     pub(crate) published: Option<Published>,
     /// The commit of a GitHub Action, which has nothing to download.
@@ -106,6 +108,7 @@ impl Inspection {
             checks: FileChecks::default(),
             is_repository_unread: false,
             has_generated_manifest: false,
+            is_plain_first_release: false,
             published: None,
             action: None,
         }

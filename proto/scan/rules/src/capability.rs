@@ -196,7 +196,8 @@ fn line_before(content: &[u8], at: usize) -> &[u8] {
 
 fn is_comment(line: &[u8]) -> bool {
     let line = line.trim_ascii_start();
-    [&b"//"[..], b"# ", b"* ", b"/*", b">>> "].iter().any(|start| line.starts_with(start)) && memmem::find(line, b"*/").is_none()
+    let has_ended = ["*/", "\r", "\u{2028}", "\u{2029}"].iter().any(|end| memmem::find(line, end.as_bytes()).is_some());
+    [&b"//"[..], b"# ", b"* ", b"/*", b">>> "].iter().any(|start| line.starts_with(start)) && !has_ended
 }
 
 #[cfg(test)]

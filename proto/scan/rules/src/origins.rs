@@ -66,8 +66,8 @@ pub struct FileOrigins {
     ///
     /// Such files appear when a maintainer publishes from a stale checkout.
     pub(crate) stale: BTreeSet<usize>,
-    /// The indices of the documents and type declarations that nothing names. They are searched on first use.
-    unnamed: OnceLock<BTreeSet<usize>>,
+    /// The indices of the type declarations among `unproven` that cannot do anything. They are searched on first use.
+    only_types: OnceLock<BTreeSet<usize>>,
 }
 
 /// A published file or manifest field that neither the commit, a rebuild, the packaging tool nor an earlier release explains.
@@ -135,10 +135,11 @@ impl FileOrigins {
         self.set_aside(published, self.unproven.iter().copied().filter(is_new_declaration).collect());
     }
 
-    /// Returns whether the file with this index is a type declaration that neither code nor a manifest names.
+    /// Returns whether the unproven file with this index is a type declaration that cannot do anything.
     pub(crate) fn is_only_types(&self, published: &Contents, place: usize) -> bool {
         let member = &published.members[place];
-        is_declarations_only(&member.path, member.content()) && self.unnamed.get_or_init(|| published.unnamed_files()).contains(&place)
+        is_declarations_only(&member.path, member.content())
+            && self.only_types.get_or_init(|| published.only_types(self.unproven.iter().copied())).contains(&place)
     }
 
     /// Stops counting the files that the commit lacks as new code, if they are all harmless for the same reason.

@@ -24,6 +24,8 @@ use std::cmp::Reverse;
 use quorate_proto::track_record::{Departure, DepartureKind, TrackRecord, Weight};
 
 pub use crate::capability;
+use crate::contents::{Contents, PackageFile, PackagingRules};
+use crate::releases::habits::Habits;
 pub use crate::releases::source_changes;
 use action::ActionHistory;
 use commits::CommitFacts;
@@ -101,4 +103,12 @@ pub fn merged(mut record: TrackRecord, further: Vec<Departure>) -> TrackRecord {
     all.dedup_by(|one, other| (one.kind, &one.subject) == (other.kind, &other.subject));
     record.departures = TrackRecord::of(None, all).departures;
     record
+}
+
+/// Returns whether adding a package's code to any other package would raise no signal about a capability, a script or hidden code.
+pub fn has_only_plain_code(published: &Contents, packaging: &dyn PackagingRules) -> bool {
+    let is_hidden = |file: &PackageFile| hidden_code::signal(&file.path, file.content()).is_some();
+    !published.has_script()
+        && !published.members.iter().any(is_hidden)
+        && Habits::of(published, packaging).capabilities_since(&Habits::default()).is_empty()
 }

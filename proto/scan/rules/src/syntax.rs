@@ -111,13 +111,22 @@ pub fn is_declarations_only(path: &str, content: &[u8]) -> bool {
     is_named_so && shebang(content).is_none() && !is_compiled(path, content)
 }
 
-/// Returns whether two JavaScript or TypeScript files are the same program, and `after` has no comment that `before` lacks.
-pub(crate) fn only_lacks_comments(path: &str, before: &[u8], after: &[u8]) -> bool {
-    let visible_bytes = |content: &[u8]| content.iter().filter(|byte| !byte.is_ascii_whitespace()).count();
+/// Returns whether a file that is named as type declarations would do nothing even if it were loaded.
+///
+/// Python imports no `.pyi` file, and code that evaluates one has a capability itself.
+pub(crate) fn declares_without_effects(path: &str, content: &[u8]) -> bool {
+    // Most declarations of Flow are valid TypeScript too.
+    let dialect = javascript::Dialect::of(path).or_else(|| javascript::Dialect::of("a.d.ts"));
+    let has_effects = || with_stack_for(content.len(), || javascript::has_effects(dialect?, str::from_utf8(content).ok()?));
+    is_declarations_only(path, content) && (extension(path) == "pyi" || has_effects() == Some(false))
+}
+
+/// Returns whether two JavaScript or TypeScript files are the same program, so that they differ only in comments and formatting.
+pub(crate) fn differs_only_in_comments(path: &str, before: &[u8], after: &[u8]) -> bool {
     let Some(Language::JavaScript(dialect)) = Language::of(path, before) else { return false };
     let (Ok(old), Ok(new)) = (str::from_utf8(before), str::from_utf8(after)) else { return false };
-    visible_bytes(after) <= visible_bytes(before)
-        && with_stack_for(old.len().max(new.len()), || javascript::only_lacks_comments(dialect, old, new)) == Some(true)
+    shebang(before) == shebang(after)
+        && with_stack_for(old.len().max(new.len()), || javascript::is_same_program(dialect, old, new)) == Some(true)
 }
 
 /// Formats JavaScript with one statement on each line, so that a change to a minified bundle is readable.

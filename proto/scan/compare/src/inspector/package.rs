@@ -97,6 +97,7 @@ impl Inspector {
         let mut inspection = Inspection::of(&artifact.release, comparison.outcome_without_source());
         inspection.is_repository_unread = comparison.located.names_unread_repository();
         inspection.has_generated_manifest = comparison.located.manifest == Rewrite::Generated;
+        inspection.is_plain_first_release = comparison.is_plain_first_release();
         if case.rebuild.is_some() {
             inspection.outcome = refusal.map_or(not_built.clone(), |reason| Outcome::NotAttempted { reason });
             inspection.source = comparison.versioned_commit().map(|own| own.source.clone());

@@ -15,7 +15,7 @@ use super::references::{self, Referrer, has_word};
 use crate::capability::{Capability, aside_marker, has_patterns, patterns_in};
 use crate::contents::file_kinds::{file_name, is_settings};
 use crate::contents::{Contents, Field, Loading, PackageFile, PackagingRules, Role};
-use crate::syntax::{Language, is_declarations_only, without_comments};
+use crate::syntax::{Language, without_comments};
 
 /// The names of further auxiliary directories. They count only at the top of a package, and only if they are not Python packages.
 const TOP_DIRECTORIES: [&str; 4] = ["bench", "benchmark", "script", "scripts"];
@@ -51,10 +51,8 @@ impl<'a> Uses<'a> {
         pending.retain(|(capability, _)| !uses.main.contains_key(capability));
 
         // The declarations of most packages mention modules such as `http`, and this check is much cheaper than the one after it.
-        if pending.iter().any(|(_, place)| is_declarations_only(&published.members[*place].path, b"")) {
-            let unnamed = published.unnamed_files();
-            pending.retain(|(_, place)| !unnamed.contains(place));
-        }
+        let only_types = published.only_types(pending.iter().map(|(_, place)| *place));
+        pending.retain(|(_, place)| !only_types.contains(place));
         if !pending.is_empty() {
             let unloaded = layout.unloaded();
             for (capability, place) in pending.into_iter().filter(|(_, place)| !unloaded.contains(place)) {

@@ -3,6 +3,7 @@
 #[cfg(test)]
 mod tests;
 
+use std::cell::LazyCell;
 use std::collections::{BTreeSet, HashMap, HashSet};
 
 use memchr::memmem;
@@ -13,7 +14,7 @@ use crate::capability::runs_other_code;
 use crate::contents::file_kinds::{extension, file_name, is_compiled, is_settings, stem};
 use crate::contents::{Contents, Field, PackageFile, PackagingRules, Role, words};
 use crate::packaging::npm::{MANIFEST as NPM_MANIFEST, NpmPackaging, manifest};
-use crate::syntax::{Language, is_declarations_only};
+use crate::syntax::{Language, declares_without_effects, is_declarations_only};
 
 /// The keys of a `package.json` that name no code to run.
 const HARMLESS_KEYS: [&str; 7] = ["name", "private", "sideEffects", "type", "types", "typings", "version"];
@@ -34,9 +35,7 @@ impl Contents {
     /// These are the files of `unnamed_files`, unless the package can run a file whose name is only known at run time.
     pub fn inert_files(&self) -> BTreeSet<usize> {
         let unnamed = self.unnamed_files();
-        let mut others =
-            self.members.iter().enumerate().filter(|(place, member)| !unnamed.contains(place) && member.role != Role::Metadata);
-        if unnamed.is_empty() || others.any(|(_, member)| may_run_any_file(member)) { BTreeSet::new() } else { unnamed }
+        if unnamed.is_empty() || self.may_run_unnamed(&unnamed) { BTreeSet::new() } else { unnamed }
     }
 
     /// Returns the indices of the files that are not code by their kind, and that neither code nor a manifest names.
@@ -68,6 +67,23 @@ impl Contents {
             }
         }
         inert
+    }
+
+    /// Returns those of the indices `places` whose files are type declarations that nothing runs, or that do nothing when they run.
+    pub(crate) fn only_types(&self, places: impl Iterator<Item = usize>) -> BTreeSet<usize> {
+        let unnamed = LazyCell::new(|| self.unnamed_files());
+        let may_run_unnamed = LazyCell::new(|| self.may_run_unnamed(&unnamed));
+        let is_only_types = |place: &usize| {
+            let (path, content) = (&self.members[*place].path, self.members[*place].content());
+            is_declarations_only(path, content) && unnamed.contains(place) && (!*may_run_unnamed || declares_without_effects(path, content))
+        };
+        places.filter(is_only_types).collect()
+    }
+
+    fn may_run_unnamed(&self, unnamed: &BTreeSet<usize>) -> bool {
+        let mut others =
+            self.members.iter().enumerate().filter(|(place, member)| !unnamed.contains(place) && member.role != Role::Metadata);
+        others.any(|(_, member)| may_run_any_file(member))
     }
 
     /// Returns whether `member` is C or C++ that Cython wrote, and that is in a wheel. Installers compile nothing in a wheel.

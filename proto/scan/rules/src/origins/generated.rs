@@ -193,7 +193,7 @@ impl Evidence<'_> {
         let is_open = self.rebuilt.is_none() && self.tree.is_versioned && member.role == Role::Plain;
         let Some(Some(committed)) = self.tree.originals.get(&member.path).filter(|_| is_open) else { return false };
         self.tree.manifests.own.values().any(|manifest| rewrite::is_output(manifest, &member.path))
-            || syntax::only_lacks_comments(&member.path, committed, member.content())
+            || syntax::differs_only_in_comments(&member.path, committed, member.content())
     }
 
     /// Returns whether `member` is one of several `.pth` files for the same Python namespace package. A real build writes only one.

@@ -13,7 +13,7 @@ use crate::commit_files::CommitFiles;
 use crate::contents::file_kinds::{extension, file_name, is_compiled, is_machine_code, is_named_for_the_version, namespace_of};
 use crate::contents::vocabulary::words;
 use crate::contents::{Contents, Declared, Field, PackageFile, PackagingRules, REGISTRY_ENTRY, Role};
-use crate::syntax::{has_only_constants, only_lacks_comments};
+use crate::syntax::{differs_only_in_comments, has_only_constants};
 
 /// The size of the largest text file for which a digest of its words is kept, in bytes.
 const SMALL_BYTES_MAX: usize = 4 << 10;
@@ -55,7 +55,7 @@ pub(crate) struct Known {
     /// Whether the commit has a source file with the same name, ignoring directories and extensions.
     #[serde(default)]
     pub(crate) has_namesake: bool,
-    /// Whether the file is the committed file with its comments removed.
+    /// Whether the file is the committed file with other comments, or without any.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) is_stripped: bool,
     /// Whether the file is a generated version file that holds nothing but constants.
@@ -78,7 +78,7 @@ impl Baseline {
             let is_generated = !tree.has_by_name(member) && tree.stamp(member, &published.version).is_none();
             let committed = tree.originals.get(&member.path).and_then(Option::as_deref);
             let known = Known {
-                is_stripped: committed.is_some_and(|committed| only_lacks_comments(&member.path, committed, member.content())),
+                is_stripped: committed.is_some_and(|committed| differs_only_in_comments(&member.path, committed, member.content())),
                 digest: member.packed.digest,
                 unstamped: member.unstamped,
                 is_generated,

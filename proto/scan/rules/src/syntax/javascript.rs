@@ -2,7 +2,7 @@
 //!
 //! All functions here recurse as deeply as their input is nested, so they must run on the stack that the parent module provides.
 
-use std::collections::{BTreeSet, HashSet};
+use std::collections::HashSet;
 use std::ops::Range;
 
 use oxc_allocator::Allocator;
@@ -73,14 +73,29 @@ pub(super) fn is_same_program(dialect: Dialect, before: &str, after: &str) -> Op
     Some(parse(&allocator, dialect, before, FOR_FACTS)?.content_eq(&parse(&allocator, dialect, after, FOR_FACTS)?))
 }
 
-/// Like [`is_same_program`], but `after` must not have a new comment either. The line of a comment may be cut short.
-pub(super) fn only_lacks_comments(dialect: Dialect, before: &str, after: &str) -> Option<bool> {
+/// Returns whether running a text can call or change anything, or `None` if it does not parse.
+pub(super) fn has_effects(dialect: Dialect, text: &str) -> Option<bool> {
+    struct Effects(bool);
+    impl<'a> Visit<'a> for Effects {
+        fn enter_node(&mut self, kind: AstKind<'a>) {
+            self.0 |= match kind {
+                AstKind::AssignmentExpression(_)
+                | AstKind::CallExpression(_)
+                | AstKind::Decorator(_)
+                | AstKind::ExpressionStatement(_)
+                | AstKind::ImportExpression(_)
+                | AstKind::NewExpression(_)
+                | AstKind::TaggedTemplateExpression(_) => true,
+                // Node.js imports code from such a URL.
+                AstKind::StringLiteral(text) => text.value.trim_start().to_ascii_lowercase().starts_with("data:"),
+                _ => false,
+            };
+        }
+    }
     let allocator = Allocator::new();
-    let before = parse(&allocator, dialect, before, FOR_FACTS)?;
-    let after = parse(&allocator, dialect, after, FOR_FACTS)?;
-    let known: BTreeSet<_> = comments(&before).flat_map(str::lines).collect();
-    let is_known = |line: &str| known.range(line..).next().is_some_and(|whole| whole.starts_with(line));
-    Some(before.content_eq(&after) && comments(&after).flat_map(str::lines).all(is_known))
+    let mut effects = Effects(false);
+    effects.visit_program(&parse(&allocator, dialect, text, FOR_FACTS)?);
+    Some(effects.0)
 }
 
 pub(super) fn formatted(dialect: Dialect, text: &str) -> Option<String> {

@@ -169,14 +169,17 @@ fn a_later_release_may_replace_the_version_in_any_string() {
 }
 
 #[test]
-fn nothing_but_comments_may_be_missing() {
+fn nothing_but_comments_may_differ() {
     let committed = b"// why\ncheck(); // now\n\n/*\nold();\n*/\nrun(`\n// text\n`);\n";
-    let is_stripped = |published: &str| only_lacks_comments("a.js", committed, published.as_bytes());
+    let is_stripped = |published: &str| differs_only_in_comments("a.js", committed, published.as_bytes());
     assert!(is_stripped("\ncheck();\nrun(`\n// text\n`);\n"));
-    assert!(is_stripped("// wh\ncheck();\nrun(`\n// text\n`);\n"));
-    for published in
-        ["run(`\n// text\n`);", "check();\nold();\nrun(`\n// text\n`);", "check();\nrun(`\n`);", "// new\ncheck();\nrun(`\n// text\n`);"]
-    {
+    assert!(is_stripped("/*! v1 */ check();\nrun(`\n// text\n`);\n"));
+    for published in [
+        "run(`\n// text\n`);",
+        "check();\nold();\nrun(`\n// text\n`);",
+        "check();\nrun(`\n`);",
+        "// new\rother();\ncheck();\nrun(`\n// text\n`);",
+    ] {
         assert!(!is_stripped(published), "{published}");
     }
 }

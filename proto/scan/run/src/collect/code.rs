@@ -14,6 +14,8 @@ pub(crate) struct CheckedCode {
     pub(crate) is_repository_unread: bool,
     /// Whether the release's manifest is generated, which rules out a rebuild.
     pub(crate) has_generated_manifest: bool,
+    /// Whether this is a package's first release, and has no capability, install script or hidden code.
+    pub(crate) is_plain_first_release: bool,
     /// The first reason why not even a rebuild can check an action.
     pub(crate) action_doubt: Option<Doubt>,
 }
@@ -21,7 +23,14 @@ pub(crate) struct CheckedCode {
 impl CheckedCode {
     /// Describes code of which only the most urgent origin is known.
     pub(crate) const fn of_origin(worst: FileOrigin) -> Self {
-        Self { worst, changes: None, is_repository_unread: false, has_generated_manifest: false, action_doubt: None }
+        Self {
+            worst,
+            changes: None,
+            is_repository_unread: false,
+            has_generated_manifest: false,
+            is_plain_first_release: false,
+            action_doubt: None,
+        }
     }
 
     /// Returns whether unchecked code has changed or a file was removed since the base. If the changes are not known, any unchecked code counts.

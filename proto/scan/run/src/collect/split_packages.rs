@@ -9,7 +9,8 @@ use quorate_proto::track_record::DepartureKind;
 
 use super::findings::{CheckedFile, Findings, is_against};
 
-/// Replaces the signal for a first release in each such package whose files are all checked.
+/// Replaces the signal for a first release in each such package whose files are all checked, unless its code could have raised a signal
+/// in the established package.
 pub(super) fn mark(findings: &mut Findings) {
     let is_established = |file: &&CheckedFile| {
         let has_history = file.account().and_then(|account| account.track_record.as_ref()).is_some_and(|record| record.since.is_some());
@@ -18,7 +19,8 @@ pub(super) fn mark(findings: &mut Findings) {
     let established: BTreeSet<_> =
         findings.values().flat_map(|release| &release.files).filter(is_established).filter_map(repository_of).collect();
     for file in findings.values_mut().flat_map(|release| &mut release.files) {
-        if file.proof().is_ok() && repository_of(file).is_some_and(|repository| established.contains(&repository)) {
+        let is_plain = file.code.as_ref().is_some_and(|code| code.is_plain_first_release);
+        if is_plain && file.proof().is_ok() && repository_of(file).is_some_and(|repository| established.contains(&repository)) {
             let record = file.evidence.as_mut().and_then(|evidence| evidence.account.as_mut()?.track_record.as_mut());
             for signal in
                 record.into_iter().flat_map(|record| &mut record.departures).filter(|signal| signal.kind == DepartureKind::FirstRelease)

@@ -85,9 +85,16 @@ impl<'a> Upgrade<'a> {
     /// Checks the code of `file`. The base is downloaded only if [the changes are needed](Self::needs_changes).
     pub(crate) async fn check(self, inspection: &Inspection, file: &CheckedFile) -> CheckedCode {
         let checks = file.evidence.as_ref().map(|evidence| checks(inspection, evidence)).unwrap_or_default();
-        let Inspection { is_repository_unread, has_generated_manifest, .. } = *inspection;
+        let Inspection { is_repository_unread, has_generated_manifest, is_plain_first_release, .. } = *inspection;
         let action_doubt = inspection.action().and_then(|action| action.code.doubts.first().cloned());
-        let code = CheckedCode { worst: checks.worst(), changes: None, is_repository_unread, has_generated_manifest, action_doubt };
+        let code = CheckedCode {
+            worst: checks.worst(),
+            changes: None,
+            is_repository_unread,
+            has_generated_manifest,
+            is_plain_first_release,
+            action_doubt,
+        };
         let file = CheckedFile { code: Some(Arc::new(code.clone())), ..file.clone() };
         if !self.needs_changes(&file) {
             return code;

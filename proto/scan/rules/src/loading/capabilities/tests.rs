@@ -32,8 +32,9 @@ fn a_file_of_an_npm_package_counts_unless_it_is_auxiliary_and_nothing_reaches_it
         ("index.js", "require('./run'); /a/.test(b); // scripts/run.js", "scripts/run.js", false),
         ("index.js", "require('./run'); /a/.test(b);", "test/run.js", false),
         ("index.js", "require('./run');", "run.test.js", false),
-        ("index.js", "require(name);", "index.d.ts", false),
-        ("index.js", "require(name);", "types/index.test-d.ts", false),
+        ("index.js", "require(name);", "index.d.ts", true),
+        ("index.js", "", "types/index.test-d.ts", false),
+        ("index.js", "require(name);", "types/index.test-d.ts", true),
         ("index.js", "require('./index.tst');", "index.tst.ts", true),
         ("index.js", "require('./release');", "etc/release.py", false),
         ("package.json", r#"{ "main": "index.js", "scripts": { "bench": "node benchmark/index.js" } }"#, "benchmark/index.js", false),
@@ -116,14 +117,18 @@ fn habits_that_were_stored_without_auxiliary_capabilities_are_read() {
 }
 
 #[test]
-fn a_comment_or_a_docstring_shows_no_capability() {
+fn a_comment_a_docstring_or_a_type_shows_no_capability() {
     for (path, content, expected) in [
         ("a.js", "done(); // Unlike fetch(url)\n/*\nrequire('child_process')\n*/", 0),
+        ("a.js", "// A comment.\rfetch(url);", 1),
+        ("a.js", "// A comment.\u{2028}fetch(url);", 1),
+        ("a.d.ts", "import { Server } from 'http';\nexport declare function serve(): Server;", 0),
         ("a.js", "done('//'); fetch(url);", 1),
         ("a.py", "\"\"\"Example:\n\nimport socket\n\"\"\"\n", 0),
         ("a.py", "\"\"\"\nimport socket\n\"\"\"\nexec(__doc__)\n", 2),
     ] {
-        let published = package(&NpmPackaging, "demo.tgz", &[(path, content)]);
-        assert_eq!(Uses::of(&published, &NpmPackaging).main.len(), expected, "{content}");
+        let published = package(&NpmPackaging, "demo.tgz", &[(path, content), ("loader.js", "require(name);")]);
+        let uses = Uses::of(&published, &NpmPackaging);
+        assert_eq!(uses.main.len() + uses.auxiliary.len(), expected, "{content}");
     }
 }
