@@ -131,7 +131,8 @@ fn one_step_accepts_all_findings_of_the_report_that_was_reviewed() {
 fn a_release_without_a_tag_passes_if_only_its_type_declarations_are_generated() {
     for (path, expected) in [("dist/index.d.ts", "pass"), ("dist/index.js", "hold")] {
         let mut world = World::new(Lock::Npm);
-        release(&mut world, "1.0.0", CODE, &[(path, "export let one;\n")], 700);
+        let base = release(&mut world, "1.0.0", CODE, &[(path, "export let one;\n")], 700);
+        world.pin(&[base]);
         let pin = release(&mut world, "1.1.0", "changed();\n", &[(path, "export let two;\n")], 100);
         git(&world.path("forge/bravo"), &["tag", "--delete", "v1.1.0"]);
         world.pin(&[pin]);
@@ -155,7 +156,8 @@ fn a_release_is_compared_with_earlier_ones_that_do_not_name_its_repository() {
         let mut world = World::new(Lock::Npm);
         let manifest = json!({ "name": "bravo", "version": "1.0.0" }).to_string();
         world.tag("bravo", "1.0.0", CODE, 900);
-        world.upload_with("bravo", "1.0.0", earlier, &files(&[("package.json", &manifest)]), 900);
+        let base = world.upload_with("bravo", "1.0.0", earlier, &files(&[("package.json", &manifest)]), 900);
+        world.pin(&[base]);
         world.tag("bravo", "1.1.0", CODE, 100);
         let pin = world.upload("bravo", "1.1.0", &built, 100);
         world.pin(&[pin]);

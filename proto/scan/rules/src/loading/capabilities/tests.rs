@@ -127,8 +127,9 @@ fn a_comment_a_docstring_or_a_type_shows_no_capability() {
         ("a.py", "\"\"\"Example:\n\nimport socket\n\"\"\"\n", 0),
         ("a.py", "\"\"\"\nimport socket\n\"\"\"\nexec(__doc__)\n", 2),
     ] {
-        let published = package(&NpmPackaging, "demo.tgz", &[(path, content), ("loader.js", "require(name);")]);
-        let uses = Uses::of(&published, &NpmPackaging);
+        let packaging: &dyn PackagingRules = if path == "a.py" { &PythonPackaging } else { &NpmPackaging };
+        let published = package(packaging, "demo.tgz", &[(path, content), ("loader.js", "require(name);")]);
+        let uses = Uses::of(&published, packaging);
         assert_eq!(uses.main.len() + uses.auxiliary.len(), expected, "{content}");
     }
 }
