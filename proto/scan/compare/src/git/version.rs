@@ -24,15 +24,15 @@ impl VersionRule {
     /// Returns whether `text` denotes the same version as `version`.
     ///
     /// Leading zeros are accepted, because tags of calendar versions have them (`2024.07.04`). A pre-release is a different version
-    /// from its final release. `text` need not have the local suffix of `version`, such as `+cpu`, because only the build adds it.
+    /// from its final release. A local suffix such as `+cpu` is ignored, because only the build adds it.
     pub fn is_same(self, text: &str, version: &str) -> bool {
         if text == version {
             return true;
         }
         match self {
             Self::Pep440 => {
-                let parse = |text: &str| pep440_rs::Version::from_str(text).ok();
-                parse(text).zip(parse(version)).is_some_and(|(text, version)| text == version || text == version.without_local())
+                let parse = |text: &str| pep440_rs::Version::from_str(text).ok().map(pep440_rs::Version::without_local);
+                parse(text).is_some_and(|parsed| Some(parsed) == parse(version))
             }
             Self::Semver => semantic(text).is_some_and(|parsed| Some(parsed) == semantic(version)),
         }
