@@ -111,14 +111,12 @@ pub fn is_declarations_only(path: &str, content: &[u8]) -> bool {
     is_named_so && shebang(content).is_none() && !is_compiled(path, content)
 }
 
-/// Returns whether a file that is named as type declarations would do nothing even if it were loaded.
-///
-/// Python imports no `.pyi` file, and code that evaluates one has a capability itself.
+/// Returns whether a file that is named as type declarations would do nothing even if it were loaded as JavaScript.
 pub(crate) fn declares_without_effects(path: &str, content: &[u8]) -> bool {
     // Most declarations of Flow are valid TypeScript too.
     let dialect = javascript::Dialect::of(path).or_else(|| javascript::Dialect::of("a.d.ts"));
     let has_effects = || with_stack_for(content.len(), || javascript::has_effects(dialect?, str::from_utf8(content).ok()?));
-    is_declarations_only(path, content) && (extension(path) == "pyi" || has_effects() == Some(false))
+    is_declarations_only(path, content) && has_effects() == Some(false)
 }
 
 /// Returns whether two JavaScript or TypeScript files are the same program, so that they differ only in comments and formatting.

@@ -75,7 +75,11 @@ impl Contents {
         let may_run_unnamed = LazyCell::new(|| self.may_run_unnamed(&unnamed));
         let is_only_types = |place: &usize| {
             let (path, content) = (&self.members[*place].path, self.members[*place].content());
-            is_declarations_only(path, content) && unnamed.contains(place) && (!*may_run_unnamed || declares_without_effects(path, content))
+            // Python imports no `.pyi` file, and code that evaluates one has a capability itself. Node.js runs a file of any name.
+            let is_python_stub = extension(path) == "pyi" && ["whl", "gz"].contains(&extension(&self.file));
+            is_declarations_only(path, content)
+                && unnamed.contains(place)
+                && (is_python_stub || !*may_run_unnamed || declares_without_effects(path, content))
         };
         places.filter(is_only_types).collect()
     }

@@ -99,3 +99,10 @@ fn the_output_of_cython_cannot_run_in_a_wheel_unless_code_names_it() {
     assert_eq!(inert_paths(&wheel), ["demo/__init__.pyi", "demo/fast.cpp", "demo/marked.c"]);
     assert_eq!(inert_paths(&package(&PythonPackaging, "demo-1.0.0.tar.gz", &files)), ["demo/__init__.pyi"]);
 }
+
+#[test]
+fn a_stub_for_python_is_code_in_a_javascript_package_with_computed_imports() {
+    let stub = ("b.pyi", "run()\n");
+    assert_eq!(package(&NpmPackaging, "demo.tgz", &[("a.js", "require(name);"), stub]).only_types(0..2).len(), 0);
+    assert_eq!(package(&PythonPackaging, "demo.whl", &[("a.py", "__import__(name)"), stub]).only_types(0..2).len(), 1);
+}
