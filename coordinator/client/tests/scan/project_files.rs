@@ -85,3 +85,21 @@ fn the_manifest_of_a_vendored_package_is_not_the_project_s_own() {
         assert_eq!(code == Some(0), passes, "{files:?}: {screen}{notes}");
     }
 }
+
+#[test]
+fn a_change_cannot_hide_a_lock_file_by_making_it_look_vendored() {
+    let (world, _) = World::upgraded(Lock::Npm);
+    committed(&world.path("project"), &[("vendor/web/package-lock.json", r#"{"lockfileVersion": 3, "packages": {}}"#)], 2);
+    committed(&world.path("project"), &[("go.mod", "module app\ngo 1.20\n"), ("vendor/modules.txt", "")], 1);
+    let (code, screen, notes) = scan(&world, &["--since=HEAD^"]);
+    assert!(code == Some(3) && screen.contains("counts as vendored"), "{screen}{notes}");
+}
+
+#[test]
+fn a_vendored_member_of_the_workspace_needs_the_lock_file() {
+    let (world, _) = World::upgraded(Lock::Npm);
+    let member = ("vendor/widget/package.json", r#"{"dependencies": {"other": "1"}}"#);
+    committed(&world.path("project"), &[member, ("package.json", r#"{"workspaces": ["vendor/*"]}"#)], 1);
+    let (code, screen, notes) = scan(&world, &[]);
+    assert!(code == Some(3) && screen.contains(member.0), "{screen}{notes}");
+}

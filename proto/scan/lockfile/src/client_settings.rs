@@ -60,6 +60,8 @@ const USUAL_BUILD_REQUIREMENTS: [&str; 18] = [
     "wheel",
 ];
 
+const BUN_VARIABLES: [&str; 4] = ["BUN_CONFIG_REGISTRY", "BUN_INSTALL_CACHE_DIR", "NPM_CONFIG_REGISTRY", "npm_config_registry"];
+
 /// The keys that count in one client's settings. Both lists are in lower case, and have only letters.
 struct Keys {
     containing: &'static [&'static str],
@@ -128,6 +130,8 @@ enum Syntax {
     Yaml(&'static Keys),
     /// The keys count in the tables at these JSON pointers.
     Toml(&'static Keys, &'static [&'static str]),
+    /// A `.env` file, from which Bun takes its registry.
+    Environment,
     /// The client runs the file, or the scan knows none of its keys.
     Whole,
 }
@@ -174,6 +178,7 @@ impl Syntax {
             "pyproject.toml" => Self::Toml(&PYTHON, &["/tool/uv", "/tool/uv/pip", "/tool/poetry", "/tool/pdm"]),
             "pip.conf" | "pip.ini" => Self::Lines(&PYTHON),
             ".pnpmfile.cjs" | ".pnpmfile.mjs" | "pnpmfile.js" => Self::Whole,
+            ".env" | ".env.local" | ".env.production" | ".env.production.local" => Self::Environment,
             "extensions.xml" | "settings.xml" if is_in(".mvn") => Self::Whole,
             name if name.ends_with("js") && (is_in(".yarn/releases") || is_in(".yarn/plugins")) => Self::Whole,
             _ => return None,
@@ -182,7 +187,8 @@ impl Syntax {
 
     /// Returns the settings that count, or `None` if the file as a whole does. A removed program has none.
     fn settings(&self, bytes: &[u8]) -> Option<BTreeMap<String, String>> {
-        let text = decode(bytes)?;
+        // Projects commit encrypted `.env` files, which are not text.
+        let text = decode(bytes).or_else(|| matches!(self, Self::Environment).then(|| String::from_utf8_lossy(bytes).into()))?;
         match self {
             _ if text.trim().is_empty() => Some(BTreeMap::new()),
             Self::Lines(keys) => Some(keys.in_lines(&text)),
@@ -194,6 +200,10 @@ impl Syntax {
             Self::Toml(keys, tables) => {
                 let document = from_toml(&text).ok()?;
                 Some(keys.in_tables(&document, tables).into_iter().chain(unusual_build_requirements(&document)).collect())
+            }
+            // Any other line can change the value, through a variable or through quotes.
+            Self::Environment => {
+                Some(BUN_VARIABLES.iter().filter(|name| text.contains(**name)).map(|name| ((*name).to_owned(), text.clone())).collect())
             }
             Self::Whole => None,
         }

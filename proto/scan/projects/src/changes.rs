@@ -33,8 +33,8 @@ pub struct Changes {
     pub earlier: EarlierVersions,
     /// The number of dependency files that the project's settings exclude.
     pub excluded: usize,
-    /// The actions among the packages that are left out, if a tag or branch names them. Such a reference can move.
-    pub unpinned_actions: Vec<Item>,
+    /// The actions among the packages that are left out. Their tags can move, and so can those of the actions that they use.
+    pub unchanged_actions: Vec<Item>,
 }
 
 /// The versions that packages had at a revision.
@@ -69,7 +69,7 @@ struct Comparison {
     unlocked: Vec<Item>,
     /// A file that can open each file of the `candidates`, by that file's path.
     openers: HashMap<String, Rc<File>>,
-    unpinned_actions: Vec<Item>,
+    unchanged_actions: Vec<Item>,
     notes: BTreeSet<String>,
     excluded: usize,
 }
@@ -90,9 +90,9 @@ impl Search<'_> {
             let now = root.files();
             let then = folder.files(&root, &now.files);
             has_files |= !now.files.is_empty()
-                || now.excluded > 0
+                || !now.excluded.is_empty()
                 || now.compared.iter().any(|file| matches!(kind(&file.path), Some(Kind::Manifest(_))));
-            comparison.excluded += now.excluded;
+            comparison.excluded += now.excluded.len();
             // The root may have had another name.
             if then.files.is_empty() && searched.insert(folder.top().path().to_owned()) {
                 comparison.add_removed(folder.top(), self)?;
@@ -161,8 +161,8 @@ impl Comparison {
     }
 
     fn leave_out(&mut self, item @ Item { file, entry }: &Item) {
-        if entry.action().is_some_and(|action| action.reference().is_some() && !action.is_pinned()) {
-            self.unpinned_actions.push(item.clone());
+        if entry.action().is_some_and(|action| action.reference().is_some()) {
+            self.unchanged_actions.push(item.clone());
         }
         if entry.unread.is_some() {
             self.unread.insert(file.clone());
@@ -213,8 +213,8 @@ impl Comparison {
             entry.make_reviewable(*digest);
         }
         let project = Project { notes: notes.into_iter().collect(), ..changed.into_iter().chain(self.unlocked).collect() };
-        let Self { left_out, unread, excluded, unpinned_actions, .. } = self;
-        Changes { project, left_out: left_out.len(), unread, earlier: versions, excluded, unpinned_actions }
+        let Self { left_out, unread, excluded, unchanged_actions, .. } = self;
+        Changes { project, left_out: left_out.len(), unread, earlier: versions, excluded, unchanged_actions }
     }
 }
 

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use ignore::gitignore::{Gitignore, GitignoreBuilder};
 use quorate_lockfile::project::Open;
 
+use crate::coverage::parse;
 use crate::locks::project_of;
 use crate::names::{Kind, kind};
 use crate::search::SearchError;
@@ -49,8 +50,17 @@ impl Exclusion {
         let has_lock = || found.range(package.to_owned()..).take_while(|other| other.starts_with(package)).any(is_lock_above);
         let is_manifest = matches!(kind(file), Some(Kind::Manifest(_))) || file.ends_with("pom.xml") || file.ends_with("bower.json");
         let lists = [("Cargo.lock", package.join(".cargo-checksum.json")), ("go.mod", vendor.join("modules.txt"))];
-        (is_manifest && !has_lock()) || lists.iter().any(|(lock, list)| found.contains(&vendor.with_file_name(lock)) && open(list).is_ok())
+        let is_installed = || file.ends_with("package.json") && has_npm_members(vendor, open);
+        (is_manifest && !has_lock() && !is_installed())
+            || lists.iter().any(|(lock, list)| found.contains(&vendor.with_file_name(lock)) && open(list).is_ok())
     }
+}
+
+/// Returns whether the JavaScript project beside a vendor directory installs packages from it, and therefore their dependencies too.
+fn has_npm_members(vendor: &Path, open: Open<'_>) -> bool {
+    let leads_there = |pattern: &&str| Path::new(pattern).iter().any(|name| Some(name) == vendor.file_name() || name == "**");
+    let paths = ["package.json", "pnpm-workspace.yaml"].map(|name| vendor.with_file_name(name));
+    paths.iter().filter_map(|path| parse(path, &open(path).ok()?)).any(|manifest| manifest.local_patterns().iter().any(leads_there))
 }
 
 /// Compiles the lines of a `.gitignore` file in `directory`.

@@ -21,6 +21,7 @@ mod locks;
 mod manifest;
 mod names;
 mod read;
+mod removals;
 mod scopes;
 mod search;
 mod sparse;

@@ -100,6 +100,11 @@ pub(crate) fn lock_family(path: &Path) -> Option<Family> {
     if let Some(Kind::Lock(family)) = kind(path) { family } else { is_unknown_lock(path).then_some(Family::Python) }
 }
 
+/// Returns the family of a manifest or a lock file.
+pub(crate) fn family(path: &Path) -> Option<Family> {
+    if let Some(Kind::Manifest(family)) = kind(path) { Some(family) } else { lock_family(path) }
+}
+
 /// Whether a directory holds installed packages or a history, so that its manifests and untracked files are not the project's own.
 pub(crate) fn is_no_project(folder: &Path) -> bool {
     [".git", "node_modules", "site-packages", "dist-packages"].iter().any(|name| folder.ends_with(name))

@@ -66,8 +66,8 @@ pub(crate) struct Found {
     pub(crate) compared: Vec<File>,
     /// The manifests that the project's settings exclude. Another manifest can still make them a part of its installation.
     pub(crate) excluded_manifests: Vec<File>,
-    /// The number of dependency files that the project's settings exclude.
-    pub(crate) excluded: usize,
+    /// The dependency files that the project's settings exclude, and those of vendored packages.
+    pub(crate) excluded: Vec<File>,
     /// The submodules that are not checked out, each with its absolute path and its commit.
     pub(crate) absent_submodules: Vec<(PathBuf, String)>,
     /// The files that a sparse checkout leaves out.
@@ -100,7 +100,7 @@ impl<'a> Search<'a> {
     /// Like [`Self::find`], but also returns the number of files that [`Self::without`] has left out.
     pub fn find_and_count_excluded(self) -> Result<(Vec<File>, usize), SearchError> {
         let found: Vec<_> = self.roots()?.iter().map(Root::files).collect();
-        let excluded = found.iter().map(|found| found.excluded).sum();
+        let excluded = found.iter().map(|found| found.excluded.len()).sum();
         let files: Vec<_> = found.into_iter().flat_map(|found| found.files).collect();
         if files.is_empty() && excluded == 0 { Err(SearchError::no_file(self.paths)) } else { Ok((files, excluded)) }
     }
@@ -200,7 +200,7 @@ impl Root {
         files.extend(found.iter().filter(is_of_uv).map(|path| self.file_at(path.clone())));
         let is_excluded =
             |file: &File| self.exclusion.matches(&self.path, &file.path) || self.exclusion.is_vendored(&self.path, &file.path, found, open);
-        let excluded = files.extract_if(.., |file| is_excluded(file)).count();
+        let excluded = files.extract_if(.., |file| is_excluded(file)).collect();
         let is_compared =
             |path: &&PathBuf| is_settings_file(path) || is_searched_lock(path) || matches!(kind(path), Some(Kind::Manifest(_)));
         let compared = found.iter().filter(is_compared).cloned().chain(files.iter().filter_map(|file| script_of(&file.path)));

@@ -14,8 +14,9 @@ use crate::File;
 use crate::coverage::{Coverage, parse, requirement_files};
 use crate::earlier::Earlier;
 use crate::locks::script_of;
-use crate::names::lock_family;
+use crate::names::{family, lock_family};
 use crate::read::is_missing;
+use crate::removals::Removal;
 use crate::search::Found;
 use crate::tracked::Tracked;
 
@@ -29,7 +30,9 @@ pub(crate) fn changes(folder: &Earlier, now: &Found, then: &Found, above: &[File
     let change_of =
         |file: &File| if is_searched_lock(&file.path) { change_of_lock(file, folder) } else { change_of_settings(file, folder) };
     let mut items: Vec<_> = files.filter_map(change_of).collect();
-    for item in of_manifests(folder, now, then, notes).into_iter().chain(unlocked_scripts(now, then)).chain(orphaned_locks(folder, now)) {
+    let changed = changed_files(folder, now, then);
+    let incomplete = [of_manifests(folder, now, then, &changed, notes), of_removals(folder, now, &changed, notes)].into_iter().flatten();
+    for item in incomplete.chain(unlocked_scripts(now, then)).chain(orphaned_locks(folder, now)).chain(newly_excluded(now, then)) {
         if items.iter().all(|other| other.file != item.file) {
             items.push(item);
         }
@@ -92,6 +95,12 @@ fn orphaned_locks(folder: &Earlier, now: &Found) -> impl Iterator<Item = Item> {
     now.files.iter().filter(is_orphaned).map(|lock| for_review(lock, "its script is gone: rename or remove it too".to_owned()))
 }
 
+/// Returns an item for each file that the revision's scan covered, and that the change makes look like a part of a vendored package.
+fn newly_excluded(now: &Found, then: &Found) -> impl Iterator<Item = Item> {
+    let was_covered = |file: &&File| then.files.iter().chain(&then.compared).any(|earlier| earlier.path == file.path);
+    now.excluded.iter().filter(was_covered).map(|file| for_review(file, "it now counts as vendored, so scans skip it".to_owned()))
+}
+
 fn for_review(file: &File, reason: String) -> Item {
     let mut item = Item::unread(&file.path, Some(1), reason);
     item.entry.make_reviewable(file.digest_of(&file.path));
@@ -125,9 +134,8 @@ fn change_of_lock(lock: &File, folder: &Earlier) -> Option<Item> {
     (!names.is_empty()).then(|| for_review(lock, reason))
 }
 
-/// Returns an item for each manifest that newly declares something that the lock files lack, because it or they have changed.
-fn of_manifests(folder: &Earlier, now: &Found, then: &Found, notes: &mut BTreeSet<String>) -> Vec<Item> {
-    let files = || now.compared.iter().chain(&now.excluded_manifests);
+/// Returns the manifests, settings and lock files that differ from the revision.
+fn changed_files<'f>(folder: &Earlier, now: &'f Found, then: &'f Found) -> BTreeSet<&'f Path> {
     let is_changed = |file: &&File| {
         let content = file.open(&file.path);
         let python = content.as_ref().ok().filter(|_| file.path.ends_with("pyproject.toml")).and_then(|bytes| parse(&file.path, bytes));
@@ -135,7 +143,33 @@ fn of_manifests(folder: &Earlier, now: &Found, then: &Found, notes: &mut BTreeSe
         !folder.has_same(&file.path, &content) || included.any(|path| !folder.has_same(&path, &file.open(&path)))
     };
     let locks = now.files.iter().chain(&then.files).filter(|file| lock_family(&file.path).is_some());
-    let changed: BTreeSet<_> = files().chain(&then.compared).chain(locks).filter(is_changed).map(|file| file.path.as_path()).collect();
+    let files = now.compared.iter().chain(&now.excluded_manifests).chain(&then.compared).chain(locks);
+    files.filter(is_changed).map(|file| file.path.as_path()).collect()
+}
+
+/// Returns an item for each lock file that loses packages for no visible reason. Any other removal that may be incomplete gets a note.
+fn of_removals(folder: &Earlier, now: &Found, changed: &BTreeSet<&Path>, notes: &mut BTreeSet<String>) -> Vec<Item> {
+    let mut items = Vec::new();
+    for lock in now.files.iter().filter(|file| changed.contains(file.path.as_path())) {
+        let Some(Removal { names, needs_changed_manifest, strict_option }) = Removal::of(lock, folder) else { continue };
+        let input = lock.path.with_extension("in");
+        let has_changed_manifest = !folder.has_same(&input, &lock.open(&input))
+            || changed.iter().any(|other| **other != lock.path && family(other) == family(&lock.path));
+        let names = listed(&names);
+        if needs_changed_manifest && !has_changed_manifest {
+            items.push(for_review(lock, format!("it drops {names} although no manifest has changed, so a client may install any version")));
+        } else {
+            let file = lock.path.display();
+            notes.insert(format!(
+                "`{file}` drops {names}, and the scan cannot tell whether another package still needs that: install with `{strict_option}`"
+            ));
+        }
+    }
+    items
+}
+
+/// Returns an item for each manifest that newly declares something that the lock files lack, because it or they have changed.
+fn of_manifests(folder: &Earlier, now: &Found, then: &Found, changed: &BTreeSet<&Path>, notes: &mut BTreeSet<String>) -> Vec<Item> {
     if changed.is_empty() {
         return Vec::new();
     }
@@ -168,7 +202,8 @@ fn of_manifests(folder: &Earlier, now: &Found, then: &Found, notes: &mut BTreeSe
     // A changed manifest that no lock file covers has an item already.
     names.retain(|path, _| !(changed.contains(path) && now.files.iter().any(|file| file.path == *path)));
     let reason = |names| format!("its lock file does not have what it now requires of {}: update the lock file", listed(names));
-    files().filter_map(|file| Some(for_review(file, reason(names.get(file.path.as_path())?)))).collect()
+    let files = now.compared.iter().chain(&now.excluded_manifests);
+    files.filter_map(|file| Some(for_review(file, reason(names.get(file.path.as_path())?)))).collect()
 }
 
 fn listed(names: &BTreeSet<String>) -> String {

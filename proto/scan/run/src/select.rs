@@ -80,9 +80,9 @@ pub(crate) async fn for_scan(
     audit.exclusion = settings.exclusion()?;
     let mut selection = audit.read(named)?;
     tell(&selection.notes);
-    let unpinned = std::mem::take(&mut selection.unpinned_actions);
-    if !unpinned.is_empty() {
-        selection.items.extend(moved_among(unpinned).await?);
+    let unchanged = std::mem::take(&mut selection.unchanged_actions);
+    if !unchanged.is_empty() {
+        selection.items.extend(moved_among(unchanged).await?);
     }
     if selection.items.is_empty() {
         return Ok(Start::Reported(Box::new(selection.comparison.mark(Report::of_empty_scan()))));

@@ -138,12 +138,15 @@ fn a_tag_that_has_moved_to_a_newer_release_is_checked_by_a_second_scan_too() {
 
 #[test]
 fn a_reference_that_did_not_change_is_checked_if_a_nested_tag_has_moved() {
-    let project = WorkflowProject::default();
-    let inner = project.host.plain("acme/plain");
-    project.host.composite("acme/both", &["acme/plain@v1"]);
-    project.uses(&["acme/both@v1"]);
-    project.commit(30);
-    screen(&project, &[], 0);
-    inner.tag("v1", &inner.fork_commit());
-    screen(&project, &["--since=HEAD"], 3);
+    for is_pinned in [false, true] {
+        let project = WorkflowProject::default();
+        let inner = project.host.plain("acme/plain");
+        let commit = project.host.composite("acme/both", &["acme/plain@v1"]).commit_of("v1");
+        project.uses(&[&format!("acme/both@{}", if is_pinned { &commit } else { "v1" })]);
+        project.commit(30);
+        screen(&project, &[], 0);
+        assert!(results(&project, &["--since=HEAD"]).is_empty());
+        inner.tag("v1", &inner.fork_commit());
+        screen(&project, &["--since=HEAD"], 3);
+    }
 }

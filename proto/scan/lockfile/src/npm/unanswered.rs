@@ -1,6 +1,6 @@
 //! Finds the dependencies of locked packages that their lock file does not answer. Implements `docs/spec/cli.md`, section "Changed files".
 //!
-//! Unless the installation is frozen, npm, pnpm and Yarn complete such a file with the newest matching release.
+//! Unless the installation is frozen, npm, pnpm, Yarn and Bun complete such a file with the newest matching release.
 
 use std::collections::BTreeSet;
 
@@ -21,7 +21,7 @@ pub struct Request {
 
 /// Returns whether [`unanswered`] reads files of this name. The reader of Yarn 1 finds its own unanswered requests.
 pub fn is_searched(file_name: &str) -> bool {
-    ["package-lock.json", "npm-shrinkwrap.json", "pnpm-lock.yaml", "yarn.lock"].contains(&file_name)
+    ["package-lock.json", "npm-shrinkwrap.json", "pnpm-lock.yaml", "yarn.lock", "bun.lock"].contains(&file_name)
 }
 
 /// Returns the requests for which a lock file has no matching entry. A file that cannot be parsed has none.
@@ -29,6 +29,7 @@ pub fn unanswered(file_name: &str, text: &str) -> BTreeSet<Request> {
     let documents = || from_yaml::<Value>(text).unwrap_or_default();
     match file_name {
         "pnpm-lock.yaml" => documents().iter().flat_map(of_pnpm).collect(),
+        "bun.lock" => documents().iter().flat_map(of_bun).collect(),
         "yarn.lock" if text.contains("__metadata") => documents().iter().flat_map(of_yarn).collect(),
         "yarn.lock" => BTreeSet::new(),
         _ => of_npm(&npm_document(text)),
@@ -76,6 +77,23 @@ fn of_pnpm(lock: &Value) -> Vec<Request> {
     };
     let all = members(entries).flat_map(|(_, entry)| requests(entry, "dependencies").chain(requests(entry, "optionalDependencies")));
     all.filter(|request| !is_answered(request)).collect()
+}
+
+/// Bun names a nested package by the packages above it, as in `a/@scope/b`.
+fn of_bun(lock: &Value) -> Vec<Request> {
+    let packages = &lock["packages"];
+    let mut found = Vec::new();
+    for (path, parts) in members(packages) {
+        let is_answered = |Request { name, .. }: &Request| {
+            let ends = [path.len()].into_iter().chain(path.rmatch_indices('/').map(|(at, _)| at));
+            ends.map(|end| format!("{}/{name}", &path[..end])).chain([name.clone()]).any(|key| packages.get(key).is_some())
+        };
+        for manifest in parts.as_array().into_iter().flatten() {
+            let all = requests(manifest, "dependencies").chain(requests(manifest, "optionalDependencies"));
+            found.extend(all.filter(|request| !is_answered(request)));
+        }
+    }
+    found
 }
 
 fn of_yarn(lock: &Value) -> Vec<Request> {

@@ -49,6 +49,8 @@ fn only_the_settings_that_choose_sources_patches_or_hooks_count() {
         ("pyproject.toml", "", "[build-system]\nrequires = ['hatchling @ https://files.example/a.whl']", true),
         ("pip.conf", "[global]\nfind-links =\n  a", "[global]\nfind-links =\n  b", true),
         ("uv.toml", "", "not TOML", true),
+        (".env", "", "REGISTRY=images.example", false),
+        (".env", "", "export BUN_CONFIG_REGISTRY=https://registry.example/", true),
     ] {
         assert_eq!(is_reported(&[("package-lock.json", &lock)], path, before, after), counts, "{path}: {after}");
     }
@@ -444,4 +446,28 @@ fn an_upgrade_does_not_stop_for_an_example_that_its_lock_file_never_covered() {
     let repository = Repository::with(&[example, ("package.json", "{}"), ("package-lock.json", &npm_lock("1.2.0", ""))]);
     repository.write(&[("package-lock.json", &npm_lock("2.0.0", ""))]);
     assert_eq!(repository.changed(""), ["lib 1.2.0>2.0.0"]);
+}
+
+#[test]
+fn removing_a_package_that_another_one_may_need_counts() {
+    let bun = r#"{"lockfileVersion": 1, "packages": {"lib": ["lib@1.0.0", "", {"dependencies": {"core": "^1"}}, ""], CORE}}"#;
+    let of_cargo = |name| format!("[[package]]\nname = '{name}'\nversion = '1.0.0'\nsource = 'sparse+https://registry.example/'\n");
+    let hashed = format!("lib==1.0 --hash=sha256:{}\nCORE", "0".repeat(64));
+    for (path, form, core, counts) in [
+        ("bun.lock", bun, r#""lib/core": ["core@1.0.0", "", {}, ""]"#, true),
+        ("Cargo.lock", &format!("version = 3\n{}CORE", of_cargo("lib")), &of_cargo("core"), true),
+        ("requirements.txt", "lib==1.0\nCORE", "core==1.0\n    # via lib\n", true),
+        ("requirements.txt", "lib==1.0\nCORE", "core==1.0\n", false),
+        ("requirements.txt", &hashed, "core==1.0\n    # via lib\n", false),
+    ] {
+        assert_eq!(is_reported(&[], path, &form.replace("CORE", core), &form.replace("CORE", "")), counts, "{form}");
+    }
+}
+
+#[test]
+fn a_removal_that_a_manifest_may_explain_gets_a_note() {
+    let repository = Repository::with(&[("requirements.in", "lib\ncore\n"), ("requirements.txt", "lib==1.0\ncore==1.0\n  # via -r\n")]);
+    repository.write(&[("requirements.in", "lib\n"), ("requirements.txt", "lib==1.0\n")]);
+    let project = repository.changes("").project;
+    assert!(project.items.is_empty() && project.notes.iter().any(|note| note.contains("drops `core`")), "{project:?}");
 }

@@ -5,6 +5,7 @@ use std::path::Path;
 
 use anyhow::Context as _;
 use quorate_lockfile::PrivateScopes;
+use quorate_lockfile::actions::ActionUse;
 use quorate_lockfile::project::Item;
 use quorate_proto::Purl;
 use quorate_proto::action::ActionRef;
@@ -21,7 +22,8 @@ use crate::work::workspace::LazyWorkspace;
 
 /// Returns those of the `unchanged` actions whose tag has left the commit that this machine or the network knows, or that use such an action.
 ///
-/// An action that cannot be resolved is returned too. A repository is not contacted if neither knows the tag.
+/// An action that cannot be resolved is returned too. A repository is not contacted if neither knows the tag. A pinned action is
+/// resolved if this machine has seen its repository, because it may use tags itself.
 pub(crate) async fn among(
     unchanged: Vec<Item>,
     invocation: Invocation<'_>,
@@ -35,7 +37,7 @@ pub(crate) async fn among(
     let mut network = Network::default();
     if coordinator.is_some() || options.pack.is_some() {
         let mut packages = Packages::new();
-        for (item, reference) in &public {
+        for (item, reference) in public.iter().filter(|(item, _)| !is_pinned(item)) {
             packages.extend(tag_of(reference).map(|tag| (tag, vec![item.entry.clone()])));
         }
         let mut advice = Advice::load(invocation.policy, options.pack.as_ref(), coordinator.is_some())?;
@@ -46,10 +48,10 @@ pub(crate) async fn among(
     let mut unknown = BTreeSet::new();
     for (item, reference) in public {
         let tags = inspector.tag_memory(&reference.name().package()).read().context("reading the remembered tags")?;
-        let is_remembered = tags.is_some_and(|tags| tags.get(reference.reference()).is_some());
+        let is_remembered = tags.is_some_and(|tags| is_pinned(&item) || tags.get(reference.reference()).is_some());
         if is_remembered || tag_of(&reference).is_some_and(|tag| network.knows(&tag)) {
             known.push(item);
-        } else {
+        } else if !is_pinned(&item) {
             unknown.insert(reference);
         }
     }
@@ -59,11 +61,16 @@ pub(crate) async fn among(
     }
     let Resolved { items, mut references } = resolve(known.clone(), &private, options, workspace).await?;
     network.find_moves(&mut references);
+    let may_run_other_code =
+        |item: &&Item| references.failure(&item.entry).is_some() || (!is_pinned(item) && references.has_moved(&item.entry));
     // The actions that another one uses have its file and its line.
-    let moved: BTreeSet<_> =
-        items.iter().filter(|item| references.may_have_moved(&item.entry)).map(|item| (&item.file, item.entry.line)).collect();
+    let moved: BTreeSet<_> = items.iter().filter(may_run_other_code).map(|item| (&item.file, item.entry.line)).collect();
     known.retain(|item| moved.contains(&(&item.file, item.entry.line)));
     Ok(known)
+}
+
+fn is_pinned(item: &Item) -> bool {
+    item.entry.action().is_some_and(ActionUse::is_pinned)
 }
 
 /// Returns the actions that no `[[private]]` table lists, each with its reference.

@@ -98,12 +98,12 @@ impl References {
         self.answer(entry)?.as_ref().err()
     }
 
-    /// Returns whether an action's tag has moved, even in a permitted way, or could not be resolved.
-    pub(crate) fn may_have_moved(&self, entry: &Entry) -> bool {
+    /// Returns whether an action's tag has moved, even in a permitted way.
+    pub(crate) fn has_moved(&self, entry: &Entry) -> bool {
         let has_moved = |answer: &Answer| {
             answer.resolution.moved.is_some() || answer.resolution.advanced_from.is_some() || answer.moved_in_network.is_some()
         };
-        self.answer(entry).is_some_and(|answer| answer.as_ref().map_or(true, has_moved))
+        self.answer(entry).is_some_and(|answer| answer.as_ref().is_ok_and(has_moved))
     }
 
     /// Returns the commit that an action's tag pointed to before it moved.
