@@ -16,6 +16,7 @@ use tracing_subscriber::EnvFilter;
 mod attest;
 mod audit;
 mod check;
+mod company;
 mod data_dir;
 mod definition;
 mod doctor;

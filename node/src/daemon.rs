@@ -364,7 +364,10 @@ impl Daemon {
         }
         let (watches, every) = (self.watches.health(), self.config.watch.every());
         let actions = self.watches.failing_repositories();
-        self.sight.send_modify(|sight| *sight = sight.after(watches, actions, every, Instant::now().into_std()));
+        self.sight.send_modify(|sight| {
+            *sight = sight.after(watches, actions, every, Instant::now().into_std());
+            sight.unfollowed = self.watches.unfollowed();
+        });
     }
 
     /// Applies a change of the network's operators, watch list or beacon.

@@ -284,6 +284,10 @@ impl Queue {
         }
         let stored = Stored { job: job.without_secret(), lane, released_at };
         let id = JobId::of(&stored.job);
+        if quorate_registries::private::covers(&job.package) {
+            tracing::warn!(package = %stored.job.package, "a private package is not rebuilt, because attestations are public");
+            return Ok((id, Enqueued::Already));
+        }
         let path = self.path(id, "job");
         let again = |before: &Pending| {
             stored::encode(JOB, &Stored { job: stored.job.clone(), lane, released_at: released_at.or(before.released_at) })

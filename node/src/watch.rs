@@ -19,6 +19,7 @@ pub mod source;
 pub mod status;
 pub mod store;
 mod summary;
+pub mod unfollowed;
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -68,6 +69,8 @@ pub enum WatchError {
 pub struct Watches {
     tasks: JoinSet<()>,
     board: Board,
+    /// Why entries were left out before the watches started.
+    pub(crate) left_out: Vec<String>,
 }
 
 impl Watches {
@@ -108,7 +111,7 @@ impl Watches {
             };
             tasks.spawn(watch.run());
         }
-        Ok(Self { tasks, board })
+        Ok(Self { tasks, board, left_out: Vec::new() })
     }
 
     /// Starts a watch for each repository of `actions`.
@@ -121,6 +124,11 @@ impl Watches {
     /// The health of each watch, also of those that cannot start. It reads no file.
     pub fn health(&self) -> Vec<Health> {
         self.board.health()
+    }
+
+    /// Why entries of the watch lists are not followed.
+    pub(crate) fn unfollowed(&self) -> Vec<String> {
+        self.board.private().into_iter().map(unfollowed::in_private_registry).chain(self.left_out.clone()).collect()
     }
 
     /// The repositories of actions whose watch fails or has stalled.

@@ -19,10 +19,12 @@ use crate::releases::{ago, committed, git, packed, wheel_files};
 pub use server::{Reply, Server};
 
 /// The user's settings that would change the result of a scan.
-const SETTINGS: [&str; 12] = [
+const SETTINGS: [&str; 14] = [
     "PIP_INDEX_URL",
     "QUORATE_CACHE_DIR",
     "QUORATE_CACHE_LIMIT",
+    "QUORATE_CONFIG",
+    "QUORATE_GIT_TOKENS",
     "QUORATE_POLICY",
     "QUORATE_SERVER",
     "QUORATE_TUF",
@@ -124,6 +126,7 @@ impl World {
 
     /// Writes a file in the home directory.
     pub fn write(&self, name: &str, text: &str) {
+        std::fs::create_dir_all(self.path(name).parent().unwrap()).unwrap();
         std::fs::write(self.path(name), text).unwrap();
     }
 

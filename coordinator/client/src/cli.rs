@@ -40,7 +40,22 @@ Examples:
 const GROUPS: [(&str, &[&str]); 3] = [
     (
         "Check",
-        &["scan", "diff", "trust", "cache", "verify", "explain", "audit", "compare", "bundle", "pack", "gate", "admission", "policy"],
+        &[
+            "scan",
+            "init",
+            "diff",
+            "trust",
+            "cache",
+            "verify",
+            "explain",
+            "audit",
+            "compare",
+            "bundle",
+            "pack",
+            "gate",
+            "admission",
+            "policy",
+        ],
     ),
     ("Respond", &["watch", "affected", "what-if", "incident", "order", "advise", "vouch", "declare", "import"]),
     ("Audit the transparency log", &["history", "monitor", "mirror"]),
@@ -82,7 +97,14 @@ impl Cli {
         parse(Self::command()).unwrap_or_else(|error| match parse(Self::without_environment()) {
             // `--help` and `--version` come here as well.
             _ if !error.use_stderr() => error.exit(),
-            Ok(cli) if matches!(cli.command, Command::Scan(_) | Command::Diff(_) | Command::Trust(_) | Command::Cache(_)) => cli,
+            Ok(cli)
+                if matches!(
+                    cli.command,
+                    Command::Scan(_) | Command::Init(_) | Command::Diff(_) | Command::Trust(_) | Command::Cache(_)
+                ) =>
+            {
+                cli
+            }
             Ok(_) => error.exit(),
             Err(clearer) => clearer.exit(),
         })
@@ -114,6 +136,8 @@ impl Cli {
 pub(crate) enum Command {
     /// Compare your project's packages with their source (start here; needs no server)
     Scan(Box<commands::scan::Args>),
+    /// Write the settings and the CI workflow that check this project
+    Init(commands::init::Args),
     /// Show what changed between two releases, and where each change comes from
     Diff(Box<commands::diff::Args>),
     /// Let `scan` use the rebuilds that other teams publish

@@ -16,6 +16,7 @@ pub(crate) mod gate;
 pub(crate) mod history;
 pub(crate) mod import;
 pub(crate) mod incident;
+pub(crate) mod init;
 pub(crate) mod mirror;
 pub(crate) mod monitor;
 pub(crate) mod order;

@@ -32,8 +32,8 @@ use crate::commands::what_if::{self, Alternatives};
 #[cfg(unix)]
 use crate::commands::{admission, gate};
 use crate::commands::{
-    advise, affected, audit, bundle, cache, compare, declare, diff, explain, history, import, incident, mirror, monitor, order, pack, scan,
-    trust, verify, vouch, watch,
+    advise, affected, audit, bundle, cache, compare, declare, diff, explain, history, import, incident, init, mirror, monitor, order, pack,
+    scan, trust, verify, vouch, watch,
 };
 use crate::hint::hint;
 use crate::input::settings::{self, current_policy, usual_policy};
@@ -46,7 +46,17 @@ use crate::output::exit::Exit;
 #[global_allocator]
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 
+/// Windows gives the main thread only 1 MiB, which is too little for an unoptimised scan.
+const STACK_BYTES: usize = 16 << 20;
+
 fn main() -> ExitCode {
+    match std::thread::Builder::new().name("main".to_owned()).stack_size(STACK_BYTES).spawn(run_and_report) {
+        Ok(thread) => thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)),
+        Err(_) => run_and_report(),
+    }
+}
+
+fn run_and_report() -> ExitCode {
     // Fails only if a provider is installed already, which is as good.
     let _ = rustls::crypto::ring::default_provider().install_default();
     if let Some(code) = quorate_manual::intercept(<Cli as clap::CommandFactory>::command) {
@@ -84,6 +94,7 @@ async fn dispatch(setup: &Setup<'_>) -> anyhow::Result<Answer> {
     let format = cli.format.plain();
     match &cli.command {
         Command::Scan(args) => Box::pin(scan::run(args, &Cli::scan_command(), &cli.typed, paint)).await,
+        Command::Init(args) => init::run(args),
         Command::Diff(args) => Box::pin(diff::run(args, cli.format, paint)).await,
         Command::Trust(args) => Box::pin(trust::run(args, format?)).await,
         Command::Cache(args) => cache::run(args, format?),

@@ -17,6 +17,7 @@ use quorate_registries::RegistryError;
 use quorate_registries::cache::Currency;
 use quorate_registries::cargo::index::{CrateName, Line, Registry};
 use quorate_registries::integrity::Integrity;
+use quorate_registries::private::registry_of;
 use serde_json::json;
 use url::Url;
 
@@ -73,8 +74,13 @@ async fn file(State(crates): State<Crates>, Path((name, version)): Path<(String,
 }
 
 impl Crates {
+    fn registry_of(&self, name: &CrateName) -> Arc<Registry> {
+        let own = registry_of(PackageType::Cargo, name.as_str());
+        own.map_or_else(|| Arc::clone(&self.registry), |index| Arc::new(Registry::new(self.gate.http.clone(), index)))
+    }
+
     async fn lines(&self, name: &CrateName) -> Result<Vec<Line>, RegistryError> {
-        self.registry.lines(name, Currency::Latest).await
+        self.registry_of(name).lines(name, Currency::Latest).await
     }
 
     /// The crate's versions, of which those are yanked that would be refused: cargo then chooses another one.
@@ -93,7 +99,7 @@ impl Crates {
         let lines = self.lines(name).await?;
         let found = lines.iter().find(|line| line.version.to_string() == version);
         let Some((line, offer)) = found.and_then(|line| Some((line, offer(line)?))) else { return Ok(None) };
-        Ok(Some((offer, Origin { url: self.registry.address(line).await?, integrity: Integrity::sha256(line.checksum) })))
+        Ok(Some((offer, Origin { url: self.registry_of(name).address(line).await?, integrity: Integrity::sha256(line.checksum) })))
     }
 }
 

@@ -19,6 +19,7 @@ use quorate_registries::address::{below, with_slash};
 use quorate_registries::cache::Currency;
 use quorate_registries::go::unescaped;
 use quorate_registries::integrity::Integrity;
+use quorate_registries::private::registry_of;
 use semver::Version;
 use serde::Deserialize;
 use url::Url;
@@ -62,7 +63,14 @@ async fn held(State(modules): State<Modules>, Json(asked): Json<Vec<Pinned>>) ->
     held::answer(&modules.gate, asked, offers).await
 }
 
-async fn any(State(modules): State<Modules>, Path(path): Path<String>, asked: Asked) -> Response {
+async fn any(State(mut modules): State<Modules>, Path(path): Path<String>, asked: Asked) -> Response {
+    let looked_up = path.strip_prefix("sumdb/").and_then(|rest| rest.split_once("/lookup/")).map(|(_, release)| release);
+    let module = looked_up.unwrap_or(&path).split('@').next().unwrap_or_default();
+    match registry_of(quorate_proto::PackageType::Golang, &unescaped(module)) {
+        Some(_) if looked_up.is_some() => return missing("this module is private: add it to GONOSUMDB"),
+        Some(own) => modules.proxy = own,
+        None => {}
+    }
     let Some(url) = below(&modules.proxy, &path) else { return missing("this is not the address of a module") };
     let answered = match path.split_once("/@v/") {
         Some((module, "list")) => modules.list(module, &url, &asked).await,

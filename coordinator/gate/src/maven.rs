@@ -12,6 +12,7 @@ use quorate_registries::RegistryError;
 use quorate_registries::address::{below, with_slash};
 use quorate_registries::cache::Currency;
 use quorate_registries::integrity::Integrity;
+use quorate_registries::private::registry_of;
 use url::Url;
 
 use crate::decide::Offer;
@@ -36,7 +37,12 @@ pub(crate) fn routes(gate: Arc<Gate>, repository: Url) -> Router {
     Router::new().route("/{*path}", get(any)).with_state(Maven { gate, repository: with_slash(repository) })
 }
 
-async fn any(State(maven): State<Maven>, Path(path): Path<String>, asked: Asked) -> Response {
+async fn any(State(mut maven): State<Maven>, Path(path): Path<String>, asked: Asked) -> Response {
+    // A path does not show where its group ends.
+    let mut names = path.match_indices('/').map(|(at, _)| format!("{}{}", path[..at].replace('/', "."), &path[at..]));
+    if let Some(own) = names.find_map(|name| registry_of(quorate_proto::PackageType::Maven, &name)) {
+        maven.repository = own;
+    }
     let Some(url) = below(&maven.repository, &path) else { return missing("this is not the address of an artifact") };
     let ending = path.rsplit('.').next().unwrap_or_default();
     if UNJUDGED.contains(&ending) {

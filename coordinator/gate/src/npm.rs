@@ -104,12 +104,12 @@ async fn package(State(npm): State<Npm>, Path(path): Path<String>, RawQuery(quer
 impl Npm {
     async fn offer_of(&self, release: &Purl) -> Option<Offer> {
         let (name, version) = (PackageName::of(release).ok()?, release.version()?);
-        let listed = self.registry.packument(&name, Currency::Latest).await.ok()?;
+        let listed = self.registry.for_name(&name).packument(&name, Currency::Latest).await.ok()?;
         offer(&listed, &name, version, listed.versions.get(version)?)
     }
 
     async fn document(&self, name: &PackageName, part: Part, asked: &Asked) -> Result<Response, RegistryError> {
-        let (bytes, listed) = self.registry.document(name, Currency::Latest).await?;
+        let (bytes, listed) = self.registry.for_name(name).document(name, Currency::Latest).await?;
         let offers: Vec<Offer> = listed.versions.iter().filter_map(|(version, entry)| offer(&listed, name, version, entry)).collect();
         let refusals = match name.package() {
             Some(package) => self.gate.refusals(&package, &offers).await,
@@ -128,7 +128,7 @@ impl Npm {
     }
 
     async fn tarball(&self, name: &PackageName, file: &str, asked: Asked) -> Result<Response, RegistryError> {
-        let listed = self.registry.packument(name, Currency::Latest).await?;
+        let listed = self.registry.for_name(name).packument(name, Currency::Latest).await?;
         let found = listed.versions.iter().find_map(|(version, entry)| {
             let url = listed.tarball(entry)?;
             (document::file_in(url.as_str()) == file).then_some((version, entry, url))

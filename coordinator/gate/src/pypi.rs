@@ -21,6 +21,7 @@ use quorate_registries::RegistryError;
 use quorate_registries::address::with_slash;
 use quorate_registries::cache::Currency;
 use quorate_registries::integrity::Integrity;
+use quorate_registries::private::registry_of;
 use quorate_registries::pypi::Indexes;
 use quorate_registries::pypi::file_name::{Distribution, ProjectName};
 use quorate_registries::pypi::simple::{ACCEPT, INDEX_BYTES_MAX};
@@ -117,10 +118,12 @@ impl PyPi {
     /// Reads a project's page from the first index that has the project. Private indexes come first, so that a public one never learns
     /// the names of their projects.
     async fn read(&self, name: ProjectName) -> Result<Project, RegistryError> {
-        for (at, index) in self.indexes.all().enumerate() {
+        let own = registry_of(quorate_proto::PackageType::Pypi, name.as_str()).map(Indexes::from);
+        let indexes = own.as_ref().unwrap_or(&self.indexes);
+        for (at, index) in indexes.all().enumerate() {
             let url = with_slash(index.clone()).join(&format!("{}/", name.as_str())).expect("a valid name is a valid path");
             match self.gate.http.bytes(&url, ACCEPT, Currency::Latest, INDEX_BYTES_MAX).await {
-                Err(RegistryError::NotFound { .. }) if at < self.indexes.extra.len() => {}
+                Err(RegistryError::NotFound { .. }) if at < indexes.extra.len() => {}
                 Err(error) => return Err(error),
                 Ok(body) => return Project::parse(name, &body.bytes, body.url),
             }

@@ -107,11 +107,11 @@ fn change(arguments: &Arguments, config: &Config, key: &SecretKey, state: &State
         }
         Command::List => return print(&list).map(|()| true),
         Command::Add { wanted } => {
-            list.packages.extend(entries::named(wanted, &arguments.mirror, arguments.actions)?);
+            list.packages.extend(entries::named(wanted, &arguments.mirror, arguments.actions, entries::Purpose::Add)?);
             list.packages.difference(&held.packages).for_each(|package| eprintln!("added {package}"));
         }
         Command::Remove { unwanted } => {
-            let unwanted = entries::named(unwanted, &arguments.mirror, arguments.actions)?;
+            let unwanted = entries::named(unwanted, &arguments.mirror, arguments.actions, entries::Purpose::Remove)?;
             list.packages.retain(|package| !unwanted.contains(package) && !unwanted.contains(&package.without_version()));
             ensure!(list != held, "the list has none of these: `quorate-coordinator watch list` prints it");
             held.packages.difference(&list.packages).for_each(|package| eprintln!("removed {package}"));

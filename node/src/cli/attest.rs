@@ -19,8 +19,7 @@ pub(crate) enum Command {
 
 pub(crate) async fn run(command: Command) -> anyhow::Result<ExitCode> {
     match command {
-        Command::Build(args) => Box::pin(build::run(&args)).await?,
-        Command::Sign(args) => sign::run(&args).await?,
+        Command::Build(args) => Box::pin(build::run(&args)).await,
+        Command::Sign(args) => sign::run(&args).await.map(|()| ExitCode::SUCCESS),
     }
-    Ok(ExitCode::SUCCESS)
 }

@@ -40,11 +40,15 @@ pub(crate) struct Args {
 }
 
 pub(crate) async fn run(args: Args) -> anyhow::Result<ExitCode> {
-    let files = read(&args.files)?;
+    let mut files = read(&args.files)?;
     let scratch = super::engine::scratch()?;
     super::doctor::require_sandbox(&args.engine.config(scratch.path()).sandbox)?;
     let checkout = Checkout::read(&args.checkout)?;
     let engine = args.engine.engine(scratch.path())?;
+    let private = args.engine.sources.private();
+    for file in files.iter_mut().filter(|file| private.withheld(&file.package).is_none()) {
+        file.package = private.locate(file.package.clone());
+    }
     let _in_use = engine.cache().lock_for_use().context("locking the cache")?;
     let (rehearsal, places) = Box::pin(Rehearsal::begin(engine, &files)).await.map_err(with_hint)?;
     let mut answers = Vec::new();

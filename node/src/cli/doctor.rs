@@ -51,7 +51,7 @@ struct Patient {
 
 pub(crate) async fn run(args: Args) -> anyhow::Result<ExitCode> {
     let format = args.format;
-    let Patient { machine, dir, certificate, source, work, places } = patient(args)?;
+    let Patient { machine, dir, certificate, source, work, places } = patient(args).await?;
     let mut findings = machine.as_ref().map(doctor::examine).unwrap_or_default();
     findings.extend(registries::findings(&places).await);
     findings.extend(source.as_ref().map(cloning));
@@ -113,6 +113,10 @@ fn share(config: &Config, known: &Known) -> Option<String> {
     Some(format!("; shared out: about {} of {} operators build a release", roster.crew, roster.order.len()))
 }
 
+fn unfollowed(problem: String) -> Finding {
+    Finding { need: "watch list", weight: Weight::Optional, found: Err(problem), install: None, why: "names the packages to rebuild" }
+}
+
 /// An address of the network's list that this node leaves out.
 fn refused(problem: String) -> Finding {
     Finding {
@@ -124,13 +128,15 @@ fn refused(problem: String) -> Finding {
     }
 }
 
-fn patient(args: Args) -> anyhow::Result<Patient> {
+async fn patient(args: Args) -> anyhow::Result<Patient> {
     if let Some(path) = args.config {
         let config = Config::load(&path).context("loading the configuration")?;
+        super::company::obey(&path)?;
         let known = known(&config);
         let vetted = known.list().map(|list| Vetted::of(list, config.coordinator.submit.as_deref())).unwrap_or_default();
-        let work = [work(&config, &known)].into_iter().chain(vetted.refusals.into_iter().map(refused)).collect();
+        let mut work: Vec<_> = [work(&config, &known)].into_iter().chain(vetted.refusals.into_iter().map(refused)).collect();
         let places = config.watch_places_with(&vetted.list.debian)?;
+        work.extend(watch::unfollowed::before_start(&vetted.list, &places).await.into_iter().map(unfollowed));
         let machine = (config.build.jobs > 0).then_some(DoctorConfig { sandbox: config.sandbox, python: config.build.python });
         return Ok(Patient {
             machine,

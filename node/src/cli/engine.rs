@@ -8,6 +8,7 @@ use quorate_engine::ecosystem::ToolchainUse;
 use quorate_engine::environment::{ImageRepository, ImageRule};
 use quorate_engine::pipeline::{DebianUse, Engine, EngineConfig};
 use quorate_engine::sandbox::{self, Scratch};
+use quorate_projects::settings::ProjectState;
 use quorate_registries::address::{self, AddressError};
 use quorate_scan::SourceOptions;
 use url::Url;
@@ -67,8 +68,10 @@ impl EngineArgs {
         self.build_image_repository.clone()
     }
 
-    /// Makes the engine. Builds run in folders below `scratch`.
+    /// Makes the engine, with the hosts and registries of the settings files too. Builds run in folders below `scratch`.
     pub(crate) fn engine(&self, scratch: &Path) -> anyhow::Result<Engine> {
+        self.sources.read_company(ProjectState::WorkingTree)?;
+        quorate_registries::private::declare(&self.sources.private());
         let forges = self.sources.forges()?;
         Ok(Engine::new(self.config(scratch))?.with_forges(forges).with_image_repositories(self.image_repositories()))
     }
@@ -97,7 +100,7 @@ impl EngineArgs {
             definitions: self.sources.definitions.clone(),
             sandbox: sandbox::Config::default(),
             limits: sandbox::Limits::default(),
-            secrets: self.sources.git_token.iter().filter_map(|token| std::path::absolute(&token.path).ok()).collect(),
+            secrets: self.sources.token_files().iter().filter_map(|token| std::path::absolute(&token.path).ok()).collect(),
         }
     }
 }

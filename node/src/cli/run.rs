@@ -21,6 +21,7 @@ pub(crate) struct Args {
 pub(crate) async fn run(args: Args) -> anyhow::Result<ExitCode> {
     let _traces = quorate_traces::start("quorate-node");
     let config = Config::load(&args.config).context("loading the configuration")?;
+    super::company::obey(&args.config)?;
     config.registry.contact.as_deref().map(introduce);
     let first = if args.alone { FirstSignature::Alone } else { FirstSignature::Confirmed };
     Box::pin(daemon::run(config, first)).await.context("running the node")?;

@@ -15,7 +15,7 @@ mod service;
 use std::fs;
 use std::io::{self, IsTerminal as _};
 use std::net::SocketAddr;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::{ExitCode, Stdio};
 use std::str::FromStr;
 
@@ -25,15 +25,17 @@ use quorate_node::config::Config;
 use quorate_node::daemon::expiry;
 use quorate_node::network::{self, Known};
 use quorate_node::{feed, key};
+use quorate_projects::settings::ProjectState;
 use quorate_proto::invitation::{Invitation, Joined, enrolment, is_plain_name};
 use quorate_proto::{NodeId, OperatorId, PackageType, Purl};
 use quorate_registries::Http;
 use quorate_registries::http::authorities;
 use quorate_registries::maven::FOLLOW_WARNING;
+use quorate_scan::settings::sources::Stated;
 use quorate_tally::Policy;
 use url::Url;
 
-use super::{FAILED, operator, print};
+use super::{FAILED, company, operator, print};
 use allowed::Allowed;
 use files::Wishes;
 use join::JoinError;
@@ -156,6 +158,12 @@ fn keep(places: &Places, invitation: Option<&Invitation>, allowed: Option<&Allow
 /// Makes all files of a node.
 async fn make(places: &Places, args: &Args, invitation: Option<Invitation>, feed: Option<Url>) -> anyhow::Result<()> {
     ensure!(!service::is_running(&places.data), "a node still runs in `{}`: stop it first", places.data.display());
+    let stated = Stated::read(ProjectState::WorkingTree)?;
+    if let Some(package) = args.watch.iter().find(|package| stated.company.private.covers(package)) {
+        bail!(
+            "{package} is listed under [[private]], and a node's attestations are public: check it with `quorate scan --rebuild` instead"
+        );
+    }
     let may_ask = !args.yes && io::stdin().is_terminal();
     let invitation = match invitation {
         None if may_ask => {
@@ -164,14 +172,7 @@ async fn make(places: &Places, args: &Args, invitation: Option<Invitation>, feed
         given => given,
     };
     let policy_file = places.settings.join("policy.toml");
-    if let Some(invitation) = &invitation
-        && policy_file.exists()
-    {
-        let held = fs::read(&policy_file)
-            .and_then(quorate_lockfile::decode_exact)
-            .with_context(|| format!("reading `{}`", policy_file.display()))?;
-        ensure!(files::is_of_network(&held, invitation), "`{}` is not of this network: move it away first", policy_file.display());
-    }
+    invitation.as_ref().map_or(Ok(()), |invitation| refuse_other_policy(&policy_file, invitation))?;
     let trusted = match &args.authorities {
         Some(path) => authorities::read(path).with_context(|| format!("reading `{}`", path.display()))?,
         // The service does not have this user's environment.
@@ -204,13 +205,16 @@ async fn make(places: &Places, args: &Args, invitation: Option<Invitation>, feed
     }
     let authorities = (!trusted.is_empty()).then_some("authorities.pem");
     authorities.map_or(Ok(()), |name| places.write_missing(&places.settings.join(name), &trusted, Owner::Caller))?;
-    let registries = if places.service.is_some() { registries::of_this_user().await } else { Vec::new() };
+    let registries = registries::to_store(&stated.company.registries, places.service.is_some()).await;
+    keep_company(places, &stated)?;
     let wishes = Wishes {
         coordinator: network,
         watch: &args.watch,
         allowed: allowed.clone(),
         npm_feed: feed.as_ref(),
-        mirrors: &args.git_mirror,
+        mirrors: &args.git_mirror.iter().map(with_absolute_directory).collect::<io::Result<Vec<_>>>()?,
+        git_hosts: stated.company.git.hosts.clone(),
+        git_tokens: stated.tokens.iter().map(ToString::to_string).collect(),
         registries: &registries,
         authorities,
         monitoring: args.monitoring,
@@ -222,6 +226,40 @@ async fn make(places: &Places, args: &Args, invitation: Option<Invitation>, feed
     eprintln!("root key  {}", root.path.display());
     eprintln!("          It votes for you. Move it to a place that stays offline: you need it once a month, to renew.");
     Ok(())
+}
+
+fn refuse_other_policy(path: &Path, invitation: &Invitation) -> anyhow::Result<()> {
+    if path.exists() {
+        let held = fs::read(path).and_then(quorate_lockfile::decode_exact).with_context(|| format!("reading `{}`", path.display()))?;
+        ensure!(files::is_of_network(&held, invitation), "`{}` is not of this network: move it away first", path.display());
+    }
+    Ok(())
+}
+
+/// Says what the node takes from the settings files, and stores the part for which `node.toml` has no keys.
+fn keep_company(places: &Places, Stated { company, hosts, .. }: &Stated) -> anyhow::Result<()> {
+    for host in hosts {
+        eprintln!("git host  {host}");
+    }
+    let registries = company.registries.urls();
+    for registry in &registries {
+        eprintln!("registry  {registry}");
+    }
+    if registries.is_empty() && company.private == quorate_lockfile::PrivateScopes::default() {
+        return Ok(());
+    }
+    let path = places.settings.join(company::FILE);
+    eprintln!("private   the node never rebuilds the names in {}; add new ones there too", path.display());
+    places.write_missing(&path, company.registries_and_names().as_bytes(), Owner::Caller)
+}
+
+/// The node may run in any directory, so a mirror in a relative one would not be found.
+fn with_absolute_directory(mirror: &Mirror) -> io::Result<Mirror> {
+    let mut mirror = mirror.clone();
+    if !mirror.template.contains("://") {
+        mirror.template = std::path::absolute(&mirror.template)?.to_string_lossy().into_owned();
+    }
+    Ok(mirror)
 }
 
 /// Says which network the node is in, and what that network may ask of it.

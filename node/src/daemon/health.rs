@@ -44,6 +44,8 @@ pub(super) enum Problem {
     Removed,
     #[error("new releases pass unseen, because a watch keeps failing: {0}; `quorate-node watch status` says more")]
     Blind(String),
+    #[error("{0}")]
+    Unfollowed(String),
     #[error("no build begins and nothing is signed, because the queue cannot be used: {0}")]
     Queue(String),
     #[error("the task that {0} has stopped: the node's log says why; restart the node once that is fixed")]
@@ -62,7 +64,7 @@ impl Problem {
             Self::Danger(Danger::Starting | Danger::Unconfirmed | Danger::Settling { .. } | Danger::OldCopy) => "feed",
             Self::Disk(_) => "disk",
             Self::Removed => "membership",
-            Self::Blind(_) => "watch",
+            Self::Blind(_) | Self::Unfollowed(_) => "watch",
             Self::Queue(_) => "queue",
             Self::Task(_) => "task",
         }
@@ -77,6 +79,7 @@ pub(super) fn problems(signing: &Signing, free: &[Free], sight: &Sight, outage: 
         .into_iter()
         .flatten()
         .chain(sight.blind().map(Problem::Blind))
+        .chain(sight.unfollowed.iter().cloned().map(Problem::Unfollowed))
         .chain(outage.map(Problem::Queue))
         .chain(stopped.iter().copied().map(Problem::Task))
         .collect()

@@ -137,6 +137,7 @@ impl Membership {
         let feeds = feeds.clone();
         let is_signed: IsSigned = Arc::new(move |artifact| feeds.has_signed(artifact));
         let mut watches = Watches::start_with(&list, &config.data_dir, &places, queue, &is_signed)?;
+        watches.left_out = crate::watch::unfollowed::by_settings(self.list.as_ref(), &places.watch);
         ActionWatches { config, queue, is_signed: &is_signed }.add_to(&mut watches, &list)?;
         Ok(watches)
     }

@@ -24,6 +24,8 @@ pub(super) struct Sight {
     failing: BTreeMap<(&'static str, String), Failing>,
     /// Listed packages that their registry lacks, by ecosystem.
     missing: BTreeMap<&'static str, usize>,
+    /// Why entries of the watch lists are not followed.
+    pub(super) unfollowed: Vec<String>,
     looked_at: Option<Instant>,
 }
 

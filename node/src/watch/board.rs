@@ -89,6 +89,11 @@ impl Board {
         Row { board: self.clone(), number }
     }
 
+    /// The registries in which the network's list does not count.
+    pub(super) fn private(&self) -> BTreeSet<Kind> {
+        self.state().summary.private.clone()
+    }
+
     pub(super) fn health(&self) -> Vec<Health> {
         let state = self.state();
         let mut all = Vec::new();

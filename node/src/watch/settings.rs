@@ -170,12 +170,15 @@ impl WatchConfig {
     /// The part of a network's list that is within the limit, without npm scopes that have their own registry here.
     /// Nodes with the same limit choose the same part, so that it gets verdicts.
     pub fn share_of(&self, list: &WatchList) -> WatchList {
-        let is_private =
-            |package: &Purl| Kind::of(package) == Some(Kind::Npm) && SCOPES.contains_key(package.namespace().trim_start_matches('@'));
-        let mut packages: Vec<_> =
-            list.packages.iter().filter(|package| self.network_in_private || !is_private(package)).cloned().collect();
+        let mut packages: Vec<_> = list.packages.iter().filter(|package| !self.keeps_from_network(package)).cloned().collect();
         packages.sort_by_cached_key(|package| (package.version().is_some(), Digest::of(package.to_string().as_bytes())));
         WatchList { packages: packages.into_iter().take(self.network_max).collect(), ..list.clone() }
+    }
+
+    /// Whether the network may not ask for a package, because its name is private here.
+    pub(super) fn keeps_from_network(&self, package: &Purl) -> bool {
+        let has_own_registry = Kind::of(package) == Some(Kind::Npm) && SCOPES.contains_key(package.namespace().trim_start_matches('@'));
+        quorate_registries::private::covers(package) || (has_own_registry && !self.network_in_private)
     }
 
     /// Describes what is watched, with this list of the network. The error says that nothing is, and what to do.
@@ -213,6 +216,7 @@ impl WatchConfig {
     pub(super) fn with(&self, list: &WatchList) -> Self {
         let mut all = Self { feeds: self.whole(list).into_iter().collect(), ..self.clone() };
         all.packages.extend(list.packages.iter().filter(|package| package.version().is_none()).cloned());
+        all.packages.retain(|package| !quorate_registries::private::covers(package));
         for (kind, own) in [
             (Kind::Pypi, &mut all.pypi.changelog_url),
             (Kind::Npm, &mut all.npm.changes_url),

@@ -303,7 +303,9 @@ impl Source {
 
     /// Whether the registry may have packages that are not public: it needs a password, or pip searches further indexes.
     pub(super) fn is_private(&self) -> bool {
-        quorate_registries::secret::header(self.address()).is_some() || matches!(self, Self::Pypi(pypi) if !pypi.extra.is_empty())
+        let has_password = quorate_registries::secret::header(self.address()).is_some();
+        (has_password && !quorate_registries::private::is_proxy(self.address()))
+            || matches!(self, Self::Pypi(pypi) if !pypi.extra.is_empty())
     }
 
     fn feed_address(&self) -> Option<&Url> {

@@ -163,9 +163,7 @@ impl Status {
     /// Lines about the wishes of the network that are not followed.
     fn notes(&self) -> Vec<String> {
         let Some(summary) = &self.summary else { return Vec::new() };
-        let private = summary.private.iter().map(|kind| {
-            format!("the network's list is not followed in the private registry of {}: see `watch.network_in_private`", kind.as_str())
-        });
+        let private = summary.private.iter().copied().map(super::unfollowed::in_private_registry);
         Some(&summary.refused).filter(|refused| !refused.is_empty()).map(refusal).into_iter().chain(private).collect()
     }
 

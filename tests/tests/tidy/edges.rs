@@ -93,6 +93,7 @@ pub(crate) const EDGES: &[(&str, &[&str])] = &[
     (
         "quorate-node",
         &[
+            "quorate-projects",
             "quorate-programs",
             "quorate-publishers",
             "quorate-audit",

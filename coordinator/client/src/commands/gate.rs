@@ -13,7 +13,8 @@ use anyhow::{Context as _, ensure};
 use quorate_gate::judge::Judge;
 use quorate_gate::upstreams::{self, Registry};
 use quorate_gate::{Gate, PolicyFile, Rebuild, Verdicts};
-use quorate_proto::Purl;
+use quorate_projects::settings::{Company, ProjectState};
+use quorate_proto::{PackageType, Purl};
 use quorate_tally::policy::{GateMode, GateRules, Unknown};
 use quorate_verify::{Server, Trust};
 use tokio::net::TcpListener;
@@ -75,7 +76,7 @@ pub(crate) async fn serve(trust: Trust, policy_path: Option<PathBuf>, server: Op
     let followed = policy_path.filter(|path| path.is_file()).map(|path| policy_file(&path, server.clone(), args));
     let (folder, judge) = start(trust, server, (args.data.as_deref(), "gate"), args.pack.as_deref(), args.node.as_deref())?;
     let rules = policy.gate();
-    let upstreams = upstreams::find(&args.registries).await?;
+    let upstreams = upstreams::find(&with_company(&args.registries)?).await?;
     let listener = TcpListener::bind(args.listen).await.with_context(|| format!("listening on {}", args.listen))?;
     let address = listener.local_addr().context("reading the gate's own address")?;
     eprint!("{}", greeting(&address.to_string(), &rules, &upstreams));
@@ -84,6 +85,18 @@ pub(crate) async fn serve(trust: Trust, policy_path: Option<PathBuf>, server: Op
     let stop = quorate_listen::stop_signal().context("waiting for signals")?;
     quorate_gate::serve_following(listener, gate, upstreams.found, followed, stop).await.context("answering package clients")?;
     Ok(Answer { stdout: String::new(), notes: Vec::new(), exit: Exit::Met })
+}
+
+/// Adds the registries of the settings files after the `named` ones, and sends each private name to its own registry.
+fn with_company(named: &[Registry]) -> anyhow::Result<Vec<Registry>> {
+    let company = Company::read(ProjectState::WorkingTree)?;
+    quorate_registries::private::declare(&company.private);
+    let mut registries = named.to_vec();
+    for (kind, url) in company.registries.by_type() {
+        let kind = if kind == PackageType::Golang { "go" } else { kind.as_str() };
+        registries.push(format!("{kind}={url}").parse().map_err(anyhow::Error::msg)?);
+    }
+    Ok(registries)
 }
 
 /// The policy file at `path`, whose changes must pass the same checks as the policy at the start.

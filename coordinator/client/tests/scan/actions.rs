@@ -177,6 +177,8 @@ fn a_line_added_to_the_bundle_is_held_on_the_clock_of_its_commit() {
     let held = screen(&project, &["--since=HEAD~1"], 3);
     assert_has(&held, &["HOLD  acme/greet v1.0.0 → v1.1.0", "committed bundle", "harmless payload", "quorate scan --rebuild"]);
     let command = held.lines().find_map(|line| line.trim().strip_prefix("Full diff: quorate diff ")).unwrap();
+    let (command, _) = command.split_once(" '--git-mirror=").unwrap();
+    let command = command.split(" --").next().unwrap();
     assert_eq!(command, "github:acme/greet v1.0.0 v1.1.0");
     let (code, diff, notes) = run(project.command(QUORATE, "diff").args(command.split(' ')));
     assert_eq!(code, Some(0), "{diff}{notes}");

@@ -6,6 +6,7 @@ mod bundle;
 mod cache;
 mod changes;
 mod command;
+mod company;
 mod cooldowns;
 mod diff;
 mod honest;
@@ -55,7 +56,7 @@ fn first_package(world: &World, options: &[&str]) -> (i32, Value) {
 /// Runs a `quorate diff` command as a report prints it.
 fn printed_diff(world: &World, report: &str) -> String {
     let command = report.lines().find_map(|line| line.trim().strip_prefix("Full diff: quorate ")).unwrap_or_else(|| panic!("{report}"));
-    let (code, diff, notes) = run(world.command(QUORATE).args(command.split(' ')).args(world.locations()));
+    let (code, diff, notes) = run(world.command(QUORATE).args(command.split(' ').map(|word| word.trim_matches('\''))));
     assert_eq!(code, Some(0), "{command}: {notes}");
     diff
 }

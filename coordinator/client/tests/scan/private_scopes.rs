@@ -40,7 +40,7 @@ fn the_public_registry_does_not_stand_in_for_the_private_one() {
     let (code, _, notes) = scan(&world, &["npm:bravo"]);
     assert!(code == Some(2) && notes.contains("/own/bravo"), "{notes}");
     let (code, _, notes) = run(world.command(QUORATE).args(["diff", "npm:bravo"]).args(world.locations()));
-    assert!(code == Some(2) && notes.contains("declares this package private"), "{notes}");
+    assert!(code == Some(2) && notes.contains("/own/bravo"), "{notes}");
 }
 
 #[test]

@@ -16,7 +16,8 @@ fn a_failed_upgrade_starts_with_the_decision_and_ends_with_the_result() {
     let (mut world, mut pins) = World::upgraded(Lock::Npm);
     world.hijack(&mut pins);
     let (code, screen, notes) = scan_changes(&world, &[]);
-    let lines: Vec<_> = screen.lines().filter(|line| !line.contains("--accept")).collect();
+    let lines: Vec<_> =
+        screen.lines().filter(|line| !line.contains("--accept")).filter_map(|line| line.split(" --registry").next()).collect();
     let expected = [
         "FAIL  bravo 1.0.0 → 1.2.1  (npm, package-lock.json:3)",
         "      The package contains code that is not in its git tag v1.2.1.",

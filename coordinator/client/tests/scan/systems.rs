@@ -76,3 +76,12 @@ fn the_users_git_settings_change_nothing_and_no_file_of_a_package_reaches_the_di
         assert!(!written.is_empty() && written.iter().all(|name| !name.contains("marker") && name != "lib"), "{lock:?}: {written:?}");
     }
 }
+
+#[cfg(unix)]
+#[test]
+fn a_diff_works_with_the_small_main_stack_of_windows() {
+    let (world, _) = World::upgraded(Lock::Npm);
+    let limited = ["-c", r#"ulimit -s 1024 && exec "$0" "$@""#, crate::QUORATE, "diff", "npm:bravo"];
+    let (code, _, notes) = quorate_tests::project::run(world.command("/bin/sh").args(limited).args(world.locations()));
+    assert_eq!(code, Some(0), "{notes}");
+}

@@ -6,14 +6,26 @@ use std::path::{Path, PathBuf};
 use anyhow::{bail, ensure};
 use quorate_lockfile::project::Item;
 use quorate_lockfile::{Source, decode, without_secrets};
+use quorate_projects::settings::{Company, ProjectState, withheld};
 use quorate_proto::network::WatchList;
 use quorate_proto::{PackageType, Purl};
 use quorate_report::text::visible;
 
 use super::saved;
 
+const PRIVATE: &str = "is listed under [[private]], and everybody can read the watch list";
+
+/// What a command does with the entries.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Purpose {
+    Add,
+    /// Private names count too, because they may have been added before the settings listed them.
+    Remove,
+}
+
 /// The entries that these words stand for. Says which packages of a file are left out. `mirrors` count as public registries.
-pub(super) fn named(words: &[String], mirrors: &[String], with_actions: bool) -> anyhow::Result<BTreeSet<Purl>> {
+pub(super) fn named(words: &[String], mirrors: &[String], with_actions: bool, purpose: Purpose) -> anyhow::Result<BTreeSet<Purl>> {
+    let Company { registries, mut private, .. } = Company::read(ProjectState::WorkingTree)?;
     let mut packages = BTreeSet::new();
     let mut paths = Vec::new();
     for word in words {
@@ -27,8 +39,15 @@ pub(super) fn named(words: &[String], mirrors: &[String], with_actions: bool) ->
     }
     let go = wait(quorate_registries::go::Settings::of_this_machine())?;
     let mut left_out = BTreeMap::<_, Vec<_>>::new();
-    for item in items(&paths, mirrors, with_actions)? {
-        match public(&item, &go) {
+    let items = items(&paths, &[mirrors, &registries.urls()].concat(), with_actions)?;
+    withheld::add(&mut private, items.iter().map(|item| Path::new(&item.file)).collect::<BTreeSet<_>>())?;
+    let is_private = |package: &Purl| purpose == Purpose::Add && private.covers(package);
+    for package in packages.extract_if(.., is_private) {
+        left_out.entry(PRIVATE.to_owned()).or_default().push(package.path());
+    }
+    for item in items {
+        let release = if item.entry.purl.as_ref().is_some_and(is_private) { Err(PRIVATE.to_owned()) } else { public(&item, &go) };
+        match release {
             Ok(release) => packages.extend([release.without_version(), release]),
             Err(reason) => {
                 let place = || item.entry.line.map_or_else(|| item.file.clone(), |line| format!("{}:{line}", item.file));

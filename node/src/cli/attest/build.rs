@@ -1,12 +1,13 @@
 //! `quorate-node attest build`: rebuilds the public packages that the published file lacks, and writes the findings.
 
 use std::path::PathBuf;
+use std::process::ExitCode;
 use std::time::{Duration, SystemTime};
 
 use anyhow::Context as _;
 use quorate_proto::Timestamp;
 use quorate_publishers::{Findings, FolderUrl, fetch_with_own_key};
-use quorate_report::text::{count, visible};
+use quorate_report::text::count;
 use quorate_scan::collect::known::KnownProject;
 use tokio::time::Instant;
 use url::Url;
@@ -34,6 +35,9 @@ const REPORT_OPTIONS: [&str; 15] = [
     "since",
 ];
 
+/// The exit code of a run that leaves nothing to publish.
+const NO_RESULTS: u8 = 3;
+
 #[derive(clap::Args)]
 #[command(mut_args(|arg| if REPORT_OPTIONS.contains(&arg.get_id().as_str()) { arg.hide(true) } else { arg }))]
 pub(crate) struct BuildArgs {
@@ -55,11 +59,11 @@ pub(crate) struct BuildArgs {
     audit: audit::Args,
 }
 
-pub(super) async fn run(args: &BuildArgs) -> anyhow::Result<()> {
+pub(super) async fn run(args: &BuildArgs) -> anyhow::Result<ExitCode> {
     let deadline = args.stop_after.map(|seconds| Instant::now() + Duration::from_secs(seconds.into()));
-    let mut findings = match args.audit.select().await? {
+    let (mut findings, is_in_vain) = match args.audit.select().await? {
         Some(known) => Box::pin(rebuild(args, known, deadline)).await?,
-        None => Findings::new(Vec::new()),
+        None => (Findings::new(Vec::new()), true),
     };
     let removed = findings.shorten_to_fit();
     if removed > 0 {
@@ -69,10 +73,15 @@ pub(super) async fn run(args: &BuildArgs) -> anyhow::Result<()> {
     std::fs::create_dir_all(quorate_durable::parent(&args.out)).with_context(writing)?;
     quorate_durable::replace(&args.out, &findings.to_bytes()).with_context(writing)?;
     eprintln!("Wrote {} to {}.", count(findings.results.len(), "unsigned result"), args.out.display());
-    Ok(())
+    if is_in_vain {
+        eprintln!("error: there is nothing to publish, because no public package has a result");
+        return Ok(ExitCode::from(NO_RESULTS));
+    }
+    Ok(ExitCode::SUCCESS)
 }
 
-async fn rebuild(args: &BuildArgs, known: KnownProject, deadline: Option<Instant>) -> anyhow::Result<Findings> {
+/// Returns the findings, and whether they leave nothing to publish. A run without new results still renews or withdraws earlier ones.
+async fn rebuild(args: &BuildArgs, known: KnownProject, deadline: Option<Instant>) -> anyhow::Result<(Findings, bool)> {
     let now = Timestamp::from(SystemTime::now());
     let packages = privacy::public_packages(known.project.packages()).await;
     // The file only decides what is rebuilt and what is dropped. Its host could do as much harm by deleting it, so any key will do.
@@ -84,10 +93,11 @@ async fn rebuild(args: &BuildArgs, known: KnownProject, deadline: Option<Instant
     let kept = published::kept_results(previous.as_ref(), &drop_runs);
     let lasting = kept.values().filter(|result| published::is_lasting(result.result(), args.audit.repeats_failures(), now));
     let lasting = lasting.map(|result| result.artifact().clone()).collect();
-    let mut results = args.audit.rebuild_unpublished(known, &packages, lasting, deadline).await?;
+    let mut registries = Registries::new(&args.public_registry, args.audit.sources());
+    let publishable = registries.with_public_registry(&packages).await;
+    let mut results = args.audit.rebuild_unpublished(known, &publishable, lasting, deadline).await?;
     results.retain(|result| published::is_news(result, &kept));
 
-    let mut registries = Registries::new(&args.public_registry, args.audit.sources());
     let mut findings = Findings::new(Vec::new());
     findings.drop_runs = drop_runs;
     findings.withdrawn = previous.iter().flat_map(published::results_to_withdraw).collect();
@@ -95,12 +105,6 @@ async fn rebuild(args: &BuildArgs, known: KnownProject, deadline: Option<Instant
     for result in results {
         findings.results.extend(registries.publishable(result).await);
     }
-    for registry in registries.refused() {
-        eprintln!(
-            "warning: nothing from {} is published, because it may serve private packages: it has credentials, or no public address. \
-             If it serves only public packages, pass `--public-registry` with its URL",
-            visible(registry)
-        );
-    }
-    Ok(findings)
+    let is_in_vain = findings.results.is_empty() && kept.is_empty() && findings.withdrawn.is_empty() && findings.drop_runs.is_empty();
+    Ok((findings, is_in_vain))
 }

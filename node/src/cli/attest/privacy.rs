@@ -8,7 +8,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use quorate_proto::result::{Outcome, RebuildResult, SourceKind};
 use quorate_proto::statement::Statement;
 use quorate_proto::{PackageType, Purl};
-use quorate_registries::{address, pypi, secret};
+use quorate_registries::{address, cargo, go, maven, npm, pypi, secret};
+use quorate_report::text::visible;
 use quorate_scan::SourceOptions;
 use quorate_scan::select::project::Packages;
 use url::Url;
@@ -24,7 +25,7 @@ pub(super) async fn public_packages(mut packages: Packages) -> BTreeSet<Purl> {
 
 /// Knows which registries serve only public packages.
 pub(super) struct Registries<'a> {
-    /// The values of `--public-registry`.
+    /// The values of `--public-registry`, and the registries of the settings files.
     declared: Vec<Url>,
     sources: &'a SourceOptions,
     /// Whether each host that was looked up has only public addresses.
@@ -36,13 +37,47 @@ pub(super) struct Registries<'a> {
 
 impl<'a> Registries<'a> {
     pub(super) fn new(declared: &[Url], sources: &'a SourceOptions) -> Self {
-        let declared = declared.iter().map(|url| address::with_slash(secret::stripped(url.clone()))).collect();
+        let stated = sources.public_registries().into_iter().filter_map(|url| url.parse().ok());
+        let declared = declared.iter().cloned().chain(stated).map(|url| address::with_slash(secret::stripped(url))).collect();
         Self { declared, sources, hosts: BTreeMap::new(), python: None, refused: BTreeSet::new() }
     }
 
-    /// Returns the registries whose results were left out.
-    pub(super) fn refused(&self) -> impl Iterator<Item = &str> {
-        self.refused.iter().map(String::as_str)
+    /// Leaves out the packages whose registry rules out a publication, so that they are not rebuilt in vain.
+    pub(super) async fn with_public_registry(&mut self, packages: &BTreeSet<Purl>) -> BTreeSet<Purl> {
+        let mut left = packages.clone();
+        for kind in packages.iter().filter_map(Purl::kind).collect::<BTreeSet<_>>() {
+            if !self.may_publish(kind).await {
+                left.retain(|package| package.kind() != Some(kind));
+            }
+        }
+        left
+    }
+
+    async fn may_publish(&mut self, kind: PackageType) -> bool {
+        let registries = self.sources.registries();
+        let configured = registries.iter().find(|(name, _)| PackageType::from_alias(name) == Some(kind)).map(|(_, url)| url.as_str());
+        let registry = match kind {
+            PackageType::Pypi => return self.are_indexes_public().await,
+            PackageType::Npm => npm::default_registry(configured).await,
+            PackageType::Cargo => cargo::default_index(configured).await,
+            PackageType::Golang => go::default_proxy(configured).await,
+            PackageType::Maven => maven::default_repository(configured).await,
+            PackageType::Deb => return true,
+        };
+        // The rebuild reports a registry that is not known. A declared URL may be that of the downloads, which only the result shows.
+        let Ok(registry) = registry else { return true };
+        self.declared.iter().any(|url| url.origin() == registry.origin()) || self.serves_public(&registry).await
+    }
+
+    /// Warns once that nothing from `place` is published.
+    fn refuse(&mut self, place: &str) {
+        if self.refused.insert(place.to_owned()) {
+            eprintln!(
+                "warning: nothing from {} is published, because it may serve private packages: it has credentials, or no public address. \
+                 If [[private]] lists all of those, name it under [registries] in quorate.toml, or pass `--public-registry` with its URL",
+                visible(place)
+            );
+        }
     }
 
     /// Returns the result without what it says about this machine, or `None` if its package may be private.
@@ -52,7 +87,7 @@ impl<'a> Registries<'a> {
         if result.package.is_action() {
             // A mirror may also hold private repositories, whereas a token is only used for those that GitHub shows to everybody.
             if self.sources.has_mirrors() && !self.is_declared(&address::with_slash(file.clone())) {
-                self.refused.insert(format!("the mirror of {}", file.origin().ascii_serialization()));
+                self.refuse(&format!("the mirror of {}", file.origin().ascii_serialization()));
                 return None;
             }
             withhold_texts(result);
@@ -93,7 +128,7 @@ impl<'a> Registries<'a> {
     async fn serves_public(&mut self, url: &Url) -> bool {
         let is_public = self.is_declared(url) || self.is_open(url).await;
         if !is_public {
-            self.refused.insert(url.origin().ascii_serialization());
+            self.refuse(&url.origin().ascii_serialization());
         }
         is_public
     }

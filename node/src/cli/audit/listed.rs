@@ -17,6 +17,8 @@ use super::{Args, open, work};
 /// Reads the list from the first line of standard input, and prints the results as JSON.
 pub(super) async fn run(args: &Args) -> anyhow::Result<ExitCode> {
     args.engine.sources.make_interactive()?;
+    args.engine.sources.read_company(args.options.project_state())?;
+    quorate_registries::private::declare(&args.engine.sources.private());
     let mut line = String::new();
     std::io::stdin().read_line(&mut line)?;
     let list: RebuildList = serde_json::from_str(&line).context("reading the list of `quorate`, which must be of the same release")?;

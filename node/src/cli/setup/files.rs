@@ -55,6 +55,8 @@ pub(super) struct Wishes<'a> {
     pub(super) allowed: Allowed,
     pub(super) npm_feed: Option<&'a Url>,
     pub(super) mirrors: &'a [Mirror],
+    pub(super) git_hosts: Vec<String>,
+    pub(super) git_tokens: Vec<String>,
     pub(super) registries: &'a [(PackageType, Url)],
     pub(super) authorities: Option<&'a str>,
     pub(super) monitoring: Option<SocketAddr>,
@@ -91,9 +93,11 @@ pub(super) fn configuration(places: &Places, wishes: &Wishes<'_>) -> String {
     }
     text.push_str("\n# Releases are held against their repositories, which are cloned unless they have a mirror.\n");
     text.push_str("[source]\ngit_direct = \"clone\"\n");
-    if !wishes.mirrors.is_empty() {
-        let rules: Vec<_> = wishes.mirrors.iter().map(|mirror| format!("{}={}", mirror.prefix, mirror.template)).collect();
-        let _ = writeln!(text, "git_mirrors = {}", quoted(rules));
+    let mirrors: Vec<_> = wishes.mirrors.iter().map(|mirror| format!("{}={}", mirror.prefix, mirror.template)).collect();
+    for (key, values) in [("git_mirrors", &mirrors), ("git_forges", &wishes.git_hosts), ("git_tokens", &wishes.git_tokens)] {
+        if !values.is_empty() {
+            let _ = writeln!(text, "{key} = {}", quoted(values.clone()));
+        }
     }
     let packages = quoted(wishes.watch.iter().map(Purl::to_string).collect::<Vec<_>>());
     let _ = write!(text, "\n# Packages whose new releases are rebuilt, such as \"pkg:pypi/click\".\n[watch]\npackages = {packages}\n");

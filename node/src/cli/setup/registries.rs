@@ -2,12 +2,23 @@
 
 use std::path::Path;
 
+use quorate_projects::settings::Registries;
 use quorate_proto::PackageType;
 use quorate_registries::{cargo, go, maven, npm, pypi, secret};
 use url::Url;
 
+/// Returns the registries that the settings files state. A node that runs as another user also gets those of this user's clients.
+pub(super) async fn to_store(stated: &Registries, is_other_user: bool) -> Vec<(PackageType, Url)> {
+    let mut all = if is_other_user { of_this_user().await } else { Vec::new() };
+    for (kind, url) in stated.by_type() {
+        all.retain(|(other, _)| *other != kind);
+        all.extend(url.parse().map(|url| (kind, url)));
+    }
+    all
+}
+
 /// The addresses that the configuration can stand in for. It has no place for passwords and further indexes.
-pub(super) async fn of_this_user() -> Vec<(PackageType, Url)> {
+async fn of_this_user() -> Vec<(PackageType, Url)> {
     let (pypi, npm, cargo) =
         tokio::join!(pypi::default_index(None, Path::new("python3")), npm::default_registry(None), cargo::default_index(None));
     let found = [

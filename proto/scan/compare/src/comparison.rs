@@ -331,7 +331,8 @@ fn status(
 fn unlisted_host(url: &str) -> String {
     let host = url.split('/').nth(2).unwrap_or(url);
     format!(
-        "unlisted-host: {url} is not on a known git host: to allow it, pass `--git-forge {host}`, or list it in a node's `source.git_forges`"
+        "unlisted-host: {url} is not on a known git host: add \"{host}\" to `hosts` under [git] in quorate.toml, \
+         pass `--git-forge {host}`, or list it in a node's `source.git_forges`"
     )
 }
 

@@ -17,7 +17,6 @@
 
 mod against;
 mod file;
-mod folder;
 pub mod list;
 mod moment;
 mod options;
@@ -26,8 +25,8 @@ mod text;
 
 pub use against::{ListIndex, ListSearch, NOT_SEARCHED};
 pub use file::{check_paths, write_file};
-pub use folder::user_folder;
 pub use moment::{Moment, MomentError};
 pub use options::AuditOptions;
+pub use quorate_projects::settings::user_folder;
 pub use selection::{Comparison, Installed, Selection};
 pub use text::text_of;

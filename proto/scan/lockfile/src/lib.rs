@@ -50,7 +50,7 @@ pub use go::{lists_indirect_modules as go_lists_indirect_modules, standard_libra
 pub use installation::Installation;
 pub use npm::{Pin, bun::pins as bun_pins, lock::pins as npm_pins, pnpm::pins as pnpm_pins, unanswered, yarn::pins as yarn_pins};
 pub use origin::Origin;
-pub use private::{Privacy, PrivateScopes};
+pub use private::{Privacy, PrivateScopes, RegistryUrl};
 pub use target::Target;
 
 pub use text::{decode, decode_exact, decode_file, is_utf16};

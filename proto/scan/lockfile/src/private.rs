@@ -17,7 +17,7 @@ use crate::hosts::is_fetched;
 use crate::installation::Installation;
 use crate::python::has_public_form;
 use crate::{Entry, Source, address, without_secrets};
-pub use scopes::{Privacy, PrivateScopes};
+pub use scopes::{Privacy, PrivateScopes, RegistryUrl};
 
 /// Stands for the public cargo registry, which lock files name by a fixed URL even if it is read through a mirror.
 const PUBLIC_CARGO_REGISTRY: &str = "the public registry";

@@ -24,6 +24,7 @@ mod read;
 mod removals;
 mod scopes;
 mod search;
+pub mod settings;
 mod sparse;
 mod tracked;
 mod unlocked;

@@ -7,6 +7,7 @@ use std::time::Duration;
 use anyhow::Context as _;
 use quorate_inspect::inspector::changes::{Before, ChangeQuery, ChangedFile, FileStatus, TextDiff};
 use quorate_lockfile::release::Releases;
+use quorate_projects::settings::{ProjectState, nearest, withheld};
 use quorate_proto::FileName;
 use quorate_proto::action::ActionName;
 use quorate_proto::result::Outcome;
@@ -18,7 +19,6 @@ use crate::collect::findings::Evidence;
 use crate::collect::upgrades;
 use crate::select::files;
 use crate::select::named::{self, Named};
-use crate::settings::file::Settings;
 use crate::settings::sources::SourceOptions;
 use crate::work::workspace::Workspace;
 use render::Page;
@@ -46,23 +46,37 @@ pub struct DiffOptions {
     all: bool,
 }
 
+/// Chooses the default branch's settings if the checkout has committed others, because a pull request could name a registry with other code.
+fn trusted_state() -> ProjectState<'static> {
+    const DEFAULT_BRANCH: &str = "origin/HEAD";
+    if nearest(Some(DEFAULT_BRANCH)).is_ok_and(|merged| nearest(Some("HEAD")).is_ok_and(|own| own != merged)) {
+        eprintln!("note: this branch edits `quorate.toml`, so the settings of {DEFAULT_BRANCH} apply");
+        return ProjectState::Revision(DEFAULT_BRANCH);
+    }
+    ProjectState::WorkingTree
+}
+
 /// Compares two releases, and returns the text for a terminal.
 pub async fn diff(options: &DiffOptions, sources: &SourceOptions, paint: Paint) -> anyhow::Result<String> {
     sources.make_interactive()?;
+    sources.read_company(trusted_state())?;
     let workspace = Workspace::open(sources)?;
     let _in_use = workspace.cache.lock_for_use().context("locking the cache")?;
     let inspector = &workspace.inspector;
-    let (old, new) = options.old_and_new()?;
-    let mut private = Settings::read(None)?.private;
-    crate::settings::withheld::add(&mut private, [])?;
-    // The checkout may be a pull request's, so its settings can only stop a request, and cannot lead it to another registry.
+    let (old, mut new) = options.old_and_new()?;
+    let mut private = sources.private();
+    withheld::add(&mut private, [])?;
     let action = options.package.action.as_ref();
     anyhow::ensure!(
         action.is_none() || !private.covers(&new.package),
         "`quorate.toml` declares this action private, so it is not looked up"
     );
     let located = private.locate(new.package.clone());
-    anyhow::ensure!(located == new.package, "`quorate.toml` declares this package private, so name its registry: quorate diff '{located}'");
+    anyhow::ensure!(
+        located == new.package || private.withheld(&located).is_none(),
+        "a `quorate.toml` that does not apply declares this package private, so name its registry: quorate diff '{located}'"
+    );
+    new.package = located;
     quorate_registries::private::declare(&private);
     let package = named::release(new, inspector).await?;
     let inspection = inspector.inspect(&package, options.file.clone().or_else(|| action.map(ActionName::file_name))).await?;

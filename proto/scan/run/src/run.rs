@@ -114,6 +114,7 @@ async fn select(invocation: Invocation<'_>, extension: &dyn Extension, workspace
         quorate_programs::distrust_checkout_of(path);
     }
     invocation.sources.make_interactive()?;
+    invocation.sources.read_company(invocation.options.project_state())?;
     if let Some(source) = extension.verdicts() {
         return Box::pin(select::for_verdicts(invocation, source.audit()?, workspace)).await;
     }

@@ -13,6 +13,7 @@ use std::path::{Path, PathBuf};
 use quorate_audit::{Installed, Selection};
 use quorate_lockfile::PrivateScopes;
 use quorate_lockfile::project::Item;
+use quorate_projects::settings::withheld;
 use quorate_report::Report;
 use quorate_report::text::visible;
 use quorate_tally::Policy;
@@ -22,7 +23,6 @@ use crate::settings::advice::Advice;
 use crate::settings::file::Settings;
 use crate::settings::options::{Invocation, Mode, ScanOptions};
 use crate::settings::standards::Standards;
-use crate::settings::withheld;
 use crate::work::workspace::LazyWorkspace;
 use actions::Resolved;
 use project::Project;
@@ -69,7 +69,7 @@ pub(crate) async fn for_scan(
     }
     let (packages, paths) = named::split(&audit.files)?;
     audit.files = paths;
-    let named = look_up_named(packages, &audit.files, options, workspace).await?;
+    let named = look_up_named(packages, &audit.files, invocation, workspace).await?;
     if !audit.against.is_empty() {
         let mut notes = Vec::new();
         let report = against::against_lists(&audit, &named, sources, &mut notes).await?;
@@ -80,6 +80,8 @@ pub(crate) async fn for_scan(
     audit.exclusion = settings.exclusion()?;
     let mut selection = audit.read(named)?;
     tell(&selection.notes);
+    actions::skip_running(&mut selection.items);
+    actions::skip_running(&mut selection.unchanged_actions);
     let unchanged = std::mem::take(&mut selection.unchanged_actions);
     if !unchanged.is_empty() {
         selection.items.extend(moved_among(unchanged).await?);
@@ -111,7 +113,7 @@ pub(crate) async fn for_verdicts(
     if selection.items.is_empty() {
         return Ok(Start::Reported(Box::new(selection.comparison.mark(Report::of_decisions(Vec::new(), policy.digest())))));
     }
-    take_mirrors(&mut selection.items, Vec::new()).await;
+    take_mirrors(&mut selection.items, invocation.sources.registry_urls()).await;
     let private = actions::private_scopes(&selection.items)?;
     let reading = Reading {
         selection,
@@ -158,7 +160,7 @@ impl Reading<'_> {
 async fn look_up_named(
     packages: Vec<named::Named>,
     paths: &[PathBuf],
-    options: &ScanOptions,
+    Invocation { options, sources, .. }: Invocation<'_>,
     workspace: &LazyWorkspace<'_>,
 ) -> anyhow::Result<Installed> {
     if packages.is_empty() {
@@ -166,7 +168,7 @@ async fn look_up_named(
     }
     anyhow::ensure!(options.audit.since.is_none(), "a package that is named on the command line has no git history: leave out --since");
     let inspector = &workspace.get()?.inspector;
-    let mut private = options.settings()?.private;
+    let mut private = sources.private();
     withheld::add(&mut private, paths.iter().map(PathBuf::as_path))?;
     let mut items = Vec::new();
     for package in packages {

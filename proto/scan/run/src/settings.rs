@@ -8,4 +8,3 @@ pub mod options;
 pub mod sources;
 pub(crate) mod standards;
 pub(crate) mod trust;
-pub(crate) mod withheld;

@@ -8,11 +8,12 @@ use std::ops::Range;
 use std::path::Path;
 
 use anyhow::Context as _;
+use quorate_projects::settings::{FILE, nearest_path, parse};
 use quorate_publishers::Publication;
 use toml_edit::{Document, Item, Table};
 
 use crate::clock::now;
-use crate::settings::file::{self, FILE, Settings};
+use crate::settings::file::Settings;
 pub use crate::settings::trust::{Publisher, TrustSettings};
 
 const UTF_8_MARK: &[u8] = b"\xEF\xBB\xBF";
@@ -36,7 +37,7 @@ pub async fn check(publisher: &Publisher) -> anyhow::Result<Publication> {
 impl SettingsFile {
     /// Reads the file. A missing file counts as empty.
     pub fn read() -> anyhow::Result<Self> {
-        let bytes = match quorate_projects::open_from(Path::new(""), &file::nearest_path()) {
+        let bytes = match quorate_projects::open_from(Path::new(""), &nearest_path()) {
             Err(error) if error.kind() == ErrorKind::NotFound => Ok(Vec::new()),
             read => read.map_err(anyhow::Error::from),
         };
@@ -49,7 +50,7 @@ impl SettingsFile {
         // Decoding turns all line endings into line feeds, but an edit must keep CRLF. In UTF-16, a zero stands between the two bytes.
         let has_crlf = bytes.windows(2).any(|pair| pair == b"\r\n") || bytes.windows(3).any(|units| units == b"\r\0\n");
         let text = if has_crlf { text.replace('\n', "\r\n") } else { text };
-        Ok(Self { mark, trust: file::parse::<Settings>(&text)?.trust, text })
+        Ok(Self { mark, trust: parse::<Settings>(&text)?.trust, text })
     }
 
     /// Returns the table `[trust]`.
@@ -94,7 +95,7 @@ impl SettingsFile {
 
     /// Writes the file atomically.
     pub fn write(&self) -> anyhow::Result<()> {
-        quorate_audit::write_file(&file::nearest_path(), &self.bytes())
+        quorate_audit::write_file(&nearest_path(), &self.bytes())
     }
 
     fn bytes(&self) -> Vec<u8> {
@@ -129,7 +130,7 @@ impl SettingsFile {
     fn replace(&mut self, part: Range<usize>, lines: &str) -> anyhow::Result<()> {
         let mut text = self.text.clone();
         text.replace_range(part, &lines.replace('\n', if self.text.contains("\r\n") { "\r\n" } else { "\n" }));
-        self.trust = file::parse::<Settings>(&text).with_context(edit_by_hand)?.trust;
+        self.trust = parse::<Settings>(&text).with_context(edit_by_hand)?.trust;
         self.text = text;
         Ok(())
     }

@@ -22,7 +22,7 @@ const PROGRAM: &str = "quorate-node";
 const COMMAND: [&str; 2] = ["audit", "--listed-files"];
 
 /// The options that `quorate-node` gets besides [`RebuildOptions`] and [`SourceOptions`].
-const ALSO_FORWARDED: [&str; 3] = ["jobs", "time_limit", "all_history"];
+const ALSO_FORWARDED: [&str; 5] = ["since", "no_config", "jobs", "time_limit", "all_history"];
 
 /// The options that only matter for rebuilds. `quorate-node` checks their values.
 #[derive(Debug, clap::Args)]

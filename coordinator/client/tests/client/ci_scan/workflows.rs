@@ -38,7 +38,7 @@ fn the_workflows_in_the_manual_save_a_cache_on_the_default_branch() {
         manual.split("```").filter_map(|block| block.strip_prefix("yaml\n")).filter(|yaml| yaml.contains("\njobs:")).collect();
     assert!(!workflows.is_empty());
     for workflow in workflows {
-        assert!(workflow.starts_with("on:\n  pull_request:\n  push: { branches: [main] }\n"), "{workflow}");
+        assert!(workflow.starts_with("on:\n  pull_request:\n  merge_group:\n  push: { branches: [main] }\n"), "{workflow}");
         let file = machine.path("workflow.yml");
         fs::write(&file, workflow).expect("written");
         let runner = machine.runner().context("github.event_name", "push").context("github.event.pull_request.number", "");

@@ -5,7 +5,7 @@
 //!   statuses for throttling, so a denial is believed only if the host still serves a *witness*: another repository that is known to be
 //!   public. A host that has denied a witness is not believed for a while, and a scan that has a token confirms the denial with it.
 //! - Whether to send the operator's token. The token may be able to read private repositories, so it is sent only for repositories that
-//!   the host also serves anonymously.
+//!   the host also serves anonymously, and for those of the user's own private packages.
 
 use std::time::Duration;
 
@@ -13,6 +13,7 @@ use quorate_proto::Timestamp;
 use quorate_registries::cache::{Cache, Currency};
 use quorate_registries::secret::redacted;
 
+use super::forges::private_advice;
 use super::host::{Advice, DENIALS, Failure, FailureKind, Host};
 use super::scope;
 use crate::notes::{Note, now};
@@ -46,8 +47,8 @@ const TOKEN_REFUSED: &str = "; check whether the token has expired";
 /// A git host's answer to the request for a repository's branches and tags.
 pub(super) enum Listed {
     Refs(Advertised),
-    /// The host forbids this repository with the given words, and serves others.
-    Blocked(String),
+    /// The host refuses this repository, for the given reason. That says nothing about the package.
+    Refused(String),
 }
 
 /// A client for one repository on a git host, or on a mirror that is reached by URL.
@@ -68,11 +69,14 @@ impl<'a> Access<'a> {
         }
         match Box::pin(self.request(&host, || remote::advertised(self.url))).await {
             Ok((advertised, _)) => Ok(Listed::Refs(advertised)),
+            Err(failure) if failure.kind == FailureKind::Denied && scope::is_private() => {
+                Ok(Listed::Refused(private_advice(&host.origin, scope::forges().login(&host.origin).await.is_some())))
+            }
             Err(failure) if failure.kind == FailureKind::Denied => Err(Box::pin(self.weigh(&host, failure)).await),
             // A node keeps trying, but a scan has a reviewer who can accept the package.
             Err(failure) => match failure.prohibition().filter(|_| host.is_interactive) {
                 Some(notice) if Box::pin(self.answering_witness(&host, failure.login.as_ref())).await.is_some() => {
-                    Ok(Listed::Blocked(notice))
+                    Ok(Listed::Refused(format!("its host serves other repositories, but refuses this one ({notice})")))
                 }
                 _ => Err(failure.error),
             },
@@ -166,7 +170,7 @@ impl<'a> Access<'a> {
     async fn login(self, host: &Host) -> Option<Login> {
         let (forges, has_password) = (scope::forges(), redacted(self.url) != self.url);
         let login = forges.login(&host.origin).await.filter(|login| !has_password && !host.rejects(login))?;
-        if forges.is_all_public(&host.origin) || self.was_public_within(PUBLIC_FOR) {
+        if scope::is_private() || forges.is_all_public(&host.origin) || self.was_public_within(PUBLIC_FOR) {
             return Some(login);
         }
         let Err(failure) = self.greet(host, None).await else { return Some(login) };

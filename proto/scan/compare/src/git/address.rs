@@ -41,6 +41,12 @@ impl TryFrom<String> for Forge {
     }
 }
 
+impl std::fmt::Display for Forge {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(self.0.as_str())
+    }
+}
+
 impl Forge {
     /// Allows this git host for the whole process, so that [`repository`] recognises its URLs.
     pub fn admit(self) {

@@ -16,6 +16,9 @@ const GITHUB: &str = "https://github.com";
 /// The environment variables that can name a GitHub Enterprise host.
 const GITHUB_HOSTS: [&str; 2] = ["GH_HOST", "GITHUB_SERVER_URL"];
 
+/// The variable with tokens for any hosts, as `HOST=TOKEN`, separated by commas or white space.
+const TOKENS_VARIABLE: &str = "QUORATE_GIT_TOKENS";
+
 /// The conventional environment variables for tokens, as (token variable, default host, variables that override the host).
 ///
 /// The variables of the GitHub CLI are in [`gh_variables`].
@@ -82,6 +85,9 @@ pub enum ForgesError {
     /// The text is not a valid [`PublicRepository`].
     #[error("`{0}` is not a valid repository: expected an address without a password, such as https://forge.example/owner/name.git")]
     Repository(String),
+    /// `QUORATE_GIT_TOKENS` is not valid.
+    #[error("{TOKENS_VARIABLE} must be a list of HOST=TOKEN, such as git.example:3000=TOKEN. Tokens are sent only over HTTPS")]
+    Variable,
     /// A token file cannot be read or does not contain a token.
     #[error("the token file for {host} cannot be used: {reason}; name a file whose only line is the token")]
     File {
@@ -102,6 +108,7 @@ impl Forges {
 
     /// Adds token files, which take precedence over environment variables. Fails if a file does not contain a token.
     pub fn with_tokens(mut self, files: &[TokenFile]) -> Result<Self, ForgesError> {
+        listed_tokens()?;
         for file in files {
             file.login()?;
         }
@@ -140,6 +147,9 @@ impl Forges {
         if let Some(file) = self.files.iter().find(|file| file.host.0 == origin) {
             return file.login().inspect_err(|error| tracing::warn!(%error, "the forge is asked without a token")).ok();
         }
+        if let Some((_, login)) = listed_tokens().into_iter().flatten().find(|(host, _)| host.0 == origin) {
+            return Some(login);
+        }
         if let Some((host, variable)) = self.variables.iter().find(|(host, _)| host.0 == origin) {
             return host.login(&std::env::var(variable).ok()?);
         }
@@ -160,6 +170,26 @@ impl Forges {
     pub(super) fn public_at(&self, origin: &str) -> Vec<String> {
         let all = self.public.iter().map(|repository| repository.0.as_str()).chain(WELL_KNOWN);
         all.filter(|address| address.strip_prefix(origin).is_some_and(|path| path.starts_with('/'))).map(str::to_owned).collect()
+    }
+}
+
+/// Reads [`TOKENS_VARIABLE`].
+fn listed_tokens() -> Result<Vec<(ForgeHost, Login)>, ForgesError> {
+    let parse = |pair: &str| {
+        let (host, token) = pair.split_once('=')?;
+        let host: ForgeHost = host.parse().ok()?;
+        host.login(token).map(|login| (host, login))
+    };
+    let text = std::env::var(TOKENS_VARIABLE).unwrap_or_default().replace(',', " ");
+    text.split_whitespace().map(|pair| parse(pair).ok_or(ForgesError::Variable)).collect()
+}
+
+/// Says why a host may have denied the repository of a private package, and what to do.
+pub(super) fn private_advice(origin: &str, has_token: bool) -> String {
+    match origin.strip_prefix("https://") {
+        Some(host) if has_token => format!("your token for {host} cannot read it: check that the token is valid and has access"),
+        Some(host) => format!("it needs a token: set {TOKENS_VARIABLE}={host}=TOKEN"),
+        None => "it needs a token, and tokens are sent only over HTTPS".to_owned(),
     }
 }
 
@@ -220,6 +250,18 @@ impl TokenFile {
         let unusable = |reason: String| ForgesError::File { host: self.host.0.clone(), reason };
         let text = std::fs::read(&self.path).and_then(quorate_lockfile::decode_file).map_err(|error| unusable(error.to_string()))?;
         self.host.login(&text).ok_or_else(|| unusable("it is empty, or has spaces or several lines".to_owned()))
+    }
+}
+
+impl std::fmt::Display for ForgeHost {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(self.0.trim_start_matches("https://"))
+    }
+}
+
+impl std::fmt::Display for TokenFile {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{}={}", self.host, self.path.display())
     }
 }
 

@@ -11,7 +11,7 @@ use quorate_registries::secret::redacted;
 use serde::{Deserialize, Serialize};
 
 use super::access::{Access, Listed, on_same_host};
-use super::target;
+use super::{scope, target};
 use crate::repository::GitError;
 use crate::source::ResolveError;
 use crate::source::miss::{self, Miss};
@@ -51,10 +51,7 @@ impl ForgeListing {
         }
         let error = match access.list().await {
             Ok(Listed::Refs(advertised)) => return Ok(listing(None, advertised.state)),
-            Ok(Listed::Blocked(notice)) => {
-                let why = format!("its host serves other repositories, but refuses this one ({notice})");
-                return Err(Miss::Unreadable { address: address.to_owned(), why }.into());
-            }
+            Ok(Listed::Refused(why)) => return Err(Miss::Unreadable { address: address.to_owned(), why }.into()),
             Err(error) => error,
         };
         let is_sent_away = matches!(&error, GitError::Forge { message, .. } if message.contains("returned error: 30"));
@@ -102,8 +99,10 @@ impl ForgeListing {
     }
 }
 
+/// The listings of private packages are kept apart, because a public package that names the same repository must not be able to read it.
 fn file_name(url: &str) -> String {
-    format!("forge-{}-{}", quorate_registries::owner::user_id(), Digest::of(redacted(url).as_bytes()).to_hex())
+    let kind = if scope::is_private() { "private-forge" } else { "forge" };
+    format!("{kind}-{}-{}", quorate_registries::owner::user_id(), Digest::of(redacted(url).as_bytes()).to_hex())
 }
 
 #[cfg(test)]

@@ -6,13 +6,14 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::SystemTime;
+use std::time::{Duration, SystemTime};
 
 use quorate_proto::{Digest, Purl, Timestamp};
 use quorate_registries::cache::Cache;
 
 use super::fetched::{self, MirrorEnd};
 use super::{Forges, batch};
+use crate::Inspector;
 use crate::notes::{Note, now};
 use crate::repository::Repository;
 
@@ -85,7 +86,7 @@ impl Scope {
     /// may be reused to find tags, but not to conclude that a tag is missing.
     pub(crate) fn begin(forges: Arc<Forges>, cache: Cache, package: Purl, accounted: Option<SystemTime>) -> Arc<Self> {
         let ends = forges.mirror_ends_file().map(fetched::in_file).unwrap_or_default();
-        let began = batch::began().unwrap_or_else(SystemTime::now);
+        let began = earlier_scan().or_else(batch::began).unwrap_or_else(SystemTime::now);
         Arc::new(Self { forges, cache, package, began, accounted, ends, seen: Mutex::default() })
     }
 
@@ -119,6 +120,18 @@ fn current() -> Option<Arc<Scope>> {
 
 pub(super) fn forges() -> Arc<Forges> {
     current().map(|scope| Arc::clone(&scope.forges)).unwrap_or_default()
+}
+
+/// Returns whether the current job checks one of the user's private packages, and may therefore read private repositories.
+pub(super) fn is_private() -> bool {
+    current().is_some_and(|scope| quorate_registries::private::is_own(&scope.package))
+}
+
+/// Returns when an earlier scan of the same CI job began. Its lists of refs count as fresh, so that this scan needs no token to repeat them.
+fn earlier_scan() -> Option<SystemTime> {
+    let seconds = std::env::var("QUORATE_LISTED_SINCE").ok().filter(|_| quorate_registries::interactive::is_enabled())?;
+    let began = SystemTime::UNIX_EPOCH.checked_add(Duration::from_secs(seconds.parse().ok()?))?;
+    began.elapsed().is_ok_and(|age| age < Inspector::LISTING_LIFETIME).then_some(began)
 }
 
 /// Returns when the current job began, or `None` outside a job.

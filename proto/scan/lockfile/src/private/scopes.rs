@@ -65,9 +65,17 @@ struct Pattern {
     name: String,
 }
 
+/// The URL of a registry in a settings file. It has no credentials, because such a file is committed.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(try_from = "String")]
-struct RegistryUrl(String);
+pub struct RegistryUrl(String);
+
+impl RegistryUrl {
+    /// Returns the URL as text.
+    pub fn as_str(&self) -> &str {
+        &self.0
+    }
+}
 
 impl From<Vec<Scope>> for PrivateScopes {
     /// Adds a scope that withholds `@corp/*` for each pattern such as `npm:corp`, because its author may have forgotten the `@`.
@@ -91,6 +99,16 @@ impl From<Vec<Scope>> for PrivateScopes {
 }
 
 impl PrivateScopes {
+    /// Adds the scopes of `others` after these.
+    pub fn extend(&mut self, others: Self) {
+        self.0.extend(others.0);
+    }
+
+    /// Returns the registry of a private name, unless the name is [withheld](Self::withheld).
+    pub fn registry_of(&self, kind: PackageType, name: &str) -> Option<&str> {
+        self.scope_of(Some(kind), name).filter(|scope| scope.withheld.is_none()).map(|scope| scope.registry.as_str())
+    }
+
     /// Adds the names of `others`, so that their packages are [withheld](Privacy::Withheld) unless an earlier scope has them.
     pub fn withhold(&mut self, others: Self, reason: &str) {
         self.0.extend(others.0.into_iter().map(|scope| Scope { withheld: Some(reason.to_owned()), ..scope }));

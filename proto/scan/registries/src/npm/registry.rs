@@ -43,6 +43,13 @@ impl Registry {
         self
     }
 
+    /// Returns the client for the registry of a private name, or else this client.
+    #[must_use]
+    pub fn for_name(&self, name: &PackageName) -> Self {
+        let own = crate::private::registry_of(quorate_proto::PackageType::Npm, name.as_str());
+        own.map_or_else(|| self.clone(), |base| Self { http: self.http.clone(), base, scopes: BTreeMap::new() })
+    }
+
     /// The base address, ending in a slash.
     pub fn base(&self) -> &Url {
         &self.base

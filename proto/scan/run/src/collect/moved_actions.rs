@@ -7,6 +7,7 @@ use anyhow::Context as _;
 use quorate_lockfile::PrivateScopes;
 use quorate_lockfile::actions::ActionUse;
 use quorate_lockfile::project::Item;
+use quorate_projects::settings::withheld;
 use quorate_proto::Purl;
 use quorate_proto::action::ActionRef;
 use quorate_report::text::count;
@@ -17,7 +18,6 @@ use crate::select::actions::{Resolved, resolve};
 use crate::select::project::Packages;
 use crate::settings::advice::Advice;
 use crate::settings::options::Invocation;
-use crate::settings::withheld;
 use crate::work::workspace::LazyWorkspace;
 
 /// Returns those of the `unchanged` actions whose tag has left the commit that this machine or the network knows, or that use such an action.
@@ -31,7 +31,7 @@ pub(crate) async fn among(
     workspace: &LazyWorkspace<'_>,
 ) -> anyhow::Result<Vec<Item>> {
     let options = invocation.options;
-    let mut private = options.settings()?.private;
+    let mut private = invocation.sources.private();
     withheld::add(&mut private, unchanged.iter().map(|item| Path::new(&item.file)))?;
     let public = public_references(unchanged, &private);
     let mut network = Network::default();

@@ -47,12 +47,13 @@ pub(super) fn of(decided: &Decided<'_>, project: &Project, baseline: Option<&Pat
     assessment.failed_host = failed_host(decided);
 
     if has_open_finding {
-        assessment.advice = next_steps::advice(decided, worst, project.standards.since());
+        assessment.advice = next_steps::advice(decided, worst, project.standards.same_change().as_deref());
     }
     if has_open_finding || assessment.newly_accepted_in.is_some() {
         assessment.explanation = sentences::explanation(decided, worst);
         if let Some(file) = worst {
             files::add(&mut assessment, file, decided);
+            assessment.diff_command = assessment.diff_command.take().map(|command| command + &project.standards.typed_sources);
         }
     } else if assessment.signals.iter().any(|signal| signal.strength == SignalStrength::Warning) {
         assessment.explanation = sentences::of_signals(decided);

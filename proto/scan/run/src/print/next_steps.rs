@@ -22,25 +22,25 @@ use crate::work::failure::Failure;
 /// After this time, somebody would probably have noticed a hijack and removed the release.
 const LONG_PUBLIC: Duration = Duration::from_hours(365 * 24);
 
-/// Says what to do about a finding, and when its hold ends. `since` is the revision that `--since` names.
-pub(super) fn advice(decided: &Decided<'_>, file: Option<&CheckedFile>, since: Option<&str>) -> Vec<Prose> {
+/// Says what to do about a finding, and when its hold ends. `change` has the arguments that select the scanned change.
+pub(super) fn advice(decided: &Decided<'_>, file: Option<&CheckedFile>, change: Option<&str>) -> Vec<Prose> {
     let clause = decided.clause();
     let is_failure = decided.result.outcome() == Outcome::Violated;
     let mut steps = if is_failure { of_failure(decided, clause) } else { Vec::from_iter(of_hold(decided, file).map(Prose::new)) };
     if file.and_then(|file| file.evidence.as_ref()).is_some_and(|evidence| evidence.method == Method::RememberedRebuild) {
-        steps.push(rescan("An earlier rebuild on this machine found this. To repeat the rebuild", "--rebuild --again", since));
+        steps.push(rescan("An earlier rebuild on this machine found this. To repeat the rebuild", "--rebuild --again", change));
     }
     if !is_failure && clause == Some(Clause::Unchecked) && file.is_some_and(could_be_rebuilt) {
-        steps.push(rescan("To check the files now", "--rebuild", since));
+        steps.push(rescan("To check the files now", "--rebuild", change));
     }
     steps.extend(decided.result.instead.iter().map(|instead| Prose::default().quoting(instead.advice())));
     steps
 }
 
 /// Says how to scan the same packages again with more `options`.
-fn rescan(purpose: &str, options: &str, since: Option<&str>) -> Prose {
-    match since {
-        Some(revision) => Prose::new(format!("{purpose}: ")).quoting(format!("quorate scan {options} --since={}", for_shell(revision))),
+fn rescan(purpose: &str, options: &str, change: Option<&str>) -> Prose {
+    match change {
+        Some(arguments) => Prose::new(format!("{purpose}: ")).quoting(format!("quorate scan {options}{arguments}")),
         None => Prose::new(format!("{purpose}, run the same command with ")).quoting(options),
     }
 }
@@ -151,7 +151,7 @@ mod tests {
 
     #[test]
     fn the_hint_to_rebuild_covers_the_same_packages() {
-        assert_eq!(rescan("Now", "--rebuild", Some("HEAD~1")).for_terminal(), "Now: quorate scan --rebuild --since='HEAD~1'");
+        assert_eq!(rescan("Now", "--rebuild", Some(" --since='HEAD~1'")).for_terminal(), "Now: quorate scan --rebuild --since='HEAD~1'");
         assert_eq!(rescan("Now", "--rebuild", None).for_terminal(), "Now, run the same command with --rebuild");
     }
 }

@@ -13,9 +13,9 @@ use anyhow::Context as _;
 use futures::future::LocalBoxFuture;
 use quorate_lockfile::PrivateScopes;
 use quorate_lockfile::project::Item;
+use quorate_projects::settings::withheld;
 
 use crate::settings::options::ScanOptions;
-use crate::settings::withheld;
 use crate::work::failure::require_git;
 use crate::work::runner::Runner;
 use crate::work::workspace::LazyWorkspace;
@@ -67,4 +67,13 @@ pub(crate) fn private_scopes(items: &[Item]) -> anyhow::Result<PrivateScopes> {
         withheld::add(&mut private, workflows)?;
     }
     Ok(private)
+}
+
+/// Removes Quorate's own action if that action has started this scan. It is running already, and its repository is often private.
+pub(crate) fn skip_running(items: &mut Vec<Item>) {
+    let Ok(running) = std::env::var("QUORATE_RUNNING_ACTION") else { return };
+    let is_running = |item: &mut Item| item.entry.action().is_some_and(|action| action.written() == running);
+    if items.extract_if(.., is_running).count() > 0 {
+        super::tell(&[format!("{running} was not checked, because it is the action that runs this scan")]);
+    }
 }

@@ -11,13 +11,12 @@ use std::str::FromStr;
 
 use quorate_lockfile::Entry;
 use quorate_lockfile::project::Item;
+use quorate_projects::settings::read_file;
 use quorate_proto::Digest;
 use quorate_report::text::{count, visible};
 use quorate_report::{Outcome, PackageResult, RowState};
 use quorate_tally::State;
 use quorate_tally::conclusion::Caveat;
-
-use super::file::read_file;
 
 /// The name of the file with the accepted findings. It is read from the current directory.
 pub(crate) const FILE: &str = ".quorate-accepted";

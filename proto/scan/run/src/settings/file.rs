@@ -2,21 +2,17 @@
 //!
 //! With `--since`, the settings come from the base revision, so that a pull request cannot loosen its own check.
 
-use std::io::ErrorKind;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use anyhow::Context as _;
 use quorate_lockfile::PrivateScopes;
 use quorate_projects::Exclusion;
+use quorate_projects::settings::{FILE, GitTable, Registries, nearest, parse};
 use quorate_report::text::visible;
 use quorate_tally::cooldown::{CooldownTable, Cooldowns, SignalTable};
 use serde::Deserialize;
-use serde::de::DeserializeOwned;
 
 use super::trust::TrustSettings;
-
-/// The name of the settings file. The nearest one applies: see [`places`].
-pub(crate) const FILE: &str = "quorate.toml";
 
 /// The contents of `quorate.toml`. Unknown keys are errors, because a misspelt setting would otherwise have no effect.
 #[derive(Debug, Default, PartialEq, Eq, Deserialize)]
@@ -24,7 +20,10 @@ pub(crate) const FILE: &str = "quorate.toml";
 pub(crate) struct Settings {
     cooldown: CooldownTable,
     signals: SignalTable,
-    pub(crate) private: PrivateScopes,
+    /// This and the next two tables are only validated and compared here. They take effect through `SourceOptions`.
+    private: PrivateScopes,
+    git: GitTable,
+    registries: Registries,
     pub(crate) trust: TrustSettings,
     /// Patterns of `.gitignore` for the paths that are not scanned.
     exclude: Vec<String>,
@@ -58,14 +57,11 @@ impl Settings {
     }
 
     fn nearest(revision: Option<&str>) -> anyhow::Result<Self> {
-        for path in places() {
-            let Some(text) = read_existing(&path, revision)? else { continue };
-            let reading = || format!("reading `{}`", path.display());
-            let settings = Self { path: path.clone(), ..parse(&text).with_context(reading)? };
-            settings.exclusion().with_context(reading)?;
-            return Ok(settings);
-        }
-        Ok(Self::default())
+        let Some((path, text)) = nearest(revision)? else { return Ok(Self::default()) };
+        let reading = || format!("reading `{}`", path.display());
+        let settings = Self { path: path.clone(), ..parse(&text).with_context(reading)? };
+        settings.exclusion().with_context(reading)?;
+        Ok(settings)
     }
 
     pub(crate) fn exclusion(&self) -> anyhow::Result<Exclusion> {
@@ -75,45 +71,4 @@ impl Settings {
     pub(crate) fn cooldowns(self) -> Cooldowns {
         Cooldowns::new(self.cooldown, self.signals)
     }
-}
-
-/// Returns the paths at which the settings file is looked for: in the current directory, and above it up to the top of its checkout.
-///
-/// Outside a checkout only the current directory counts, because a directory such as `/tmp` may belong to somebody else.
-fn places() -> impl Iterator<Item = PathBuf> {
-    let current = Path::new(".").canonicalize().unwrap_or_default();
-    let levels = current.ancestors().position(|directory| directory.join(".git").exists()).unwrap_or(0);
-    (0..=levels).map(|level| Path::new(&"../".repeat(level)).join(FILE))
-}
-
-/// Returns the path of the working tree's settings file that applies, or else the one in the current directory.
-pub(crate) fn nearest_path() -> PathBuf {
-    places().find(|path| path.symlink_metadata().is_ok()).unwrap_or_else(|| FILE.into())
-}
-
-pub(crate) fn parse<T: DeserializeOwned>(text: &str) -> anyhow::Result<T> {
-    toml::from_str(text).map_err(|error| {
-        let line = error.span().map_or(0, |span| text[..span.start].matches('\n').count()) + 1;
-        let has_single_brackets = text.lines().nth(line - 1).is_some_and(|line| line.trim_start().starts_with("[private]"));
-        let message = if has_single_brackets { "write `[[private]]`, with double brackets, above each registry" } else { error.message() };
-        anyhow::anyhow!("line {line}: {message}")
-    })
-}
-
-/// Returns the text of a file in the current directory, from the working tree or from a git revision. A missing file counts as empty.
-pub(crate) fn read_file(path: impl AsRef<Path>, revision: Option<&str>) -> anyhow::Result<String> {
-    read_existing(path.as_ref(), revision).map(Option::unwrap_or_default)
-}
-
-fn read_existing(path: &Path, revision: Option<&str>) -> anyhow::Result<Option<String>> {
-    let bytes = match revision {
-        Some(revision) => quorate_projects::read_at(revision, path).map_err(anyhow::Error::from),
-        None => match quorate_projects::open_from(path.parent().unwrap_or(path), path) {
-            Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
-            read => read.map(Some).map_err(anyhow::Error::from),
-        },
-    };
-    let decode = |bytes: Vec<u8>| quorate_audit::text_of(&bytes).context("it is neither UTF-8 nor UTF-16 text");
-    let text = bytes.and_then(|bytes| bytes.map(decode).transpose());
-    text.with_context(|| format!("reading `{}`", path.display()))
 }

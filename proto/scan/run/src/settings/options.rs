@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use quorate_audit::AuditOptions;
+use quorate_projects::settings::ProjectState;
 use quorate_report::Format;
 
 use super::accepted::Acceptance;
@@ -108,6 +109,15 @@ impl ScanOptions {
             all_history: false,
             cache_limit: CacheLimit::default(),
             pack: None,
+        }
+    }
+
+    /// Returns the state of the project whose `quorate.toml` counts.
+    pub fn project_state(&self) -> ProjectState<'_> {
+        if self.no_config {
+            ProjectState::Ignored
+        } else {
+            self.audit.since.as_deref().map_or(ProjectState::WorkingTree, ProjectState::Revision)
         }
     }
 

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
+use std::sync::OnceLock;
 
 use anyhow::Context as _;
 use quorate_inspect::definition::Definitions;
@@ -9,9 +10,14 @@ use quorate_inspect::git::address::Forge;
 use quorate_inspect::git::{Direct, ForgeHost, Forges, GitAccess, Mirror, MirrorEnd, PublicRepository, TokenFile};
 use quorate_inspect::provenance::{RootRefresh, TufRepository};
 use quorate_inspect::{Inspector, Services};
+use quorate_lockfile::PrivateScopes;
 use quorate_lockfile::target::Python;
+use quorate_projects::settings::{Company, ProjectState};
+use quorate_proto::PackageType;
 use quorate_registries::Http;
 use quorate_registries::cache::{Cache, Reuse};
+use quorate_registries::secret::redacted;
+use quorate_report::advice::for_shell;
 
 /// The default of `--python`.
 const PYTHON: &str = "python3";
@@ -50,7 +56,7 @@ pub struct SourceOptions {
     ///
     /// Default: the host's usual variable, such as `GITHUB_TOKEN`.
     #[arg(long, value_name = "HOST=FILE")]
-    pub git_token: Vec<TokenFile>,
+    git_token: Vec<TokenFile>,
     /// Treat every repository on this git host as public; repeatable
     ///
     /// On other hosts, a token is only used for public repositories.
@@ -85,6 +91,30 @@ pub struct SourceOptions {
     /// Ignore cached registry pages and files, and download everything again
     #[arg(long, default_value_if("all_history", "true", "true"))]
     refresh: bool,
+    #[arg(skip)]
+    stated: OnceLock<Stated>,
+}
+
+/// What the settings files add to the options, with the git hosts parsed.
+#[derive(Debug)]
+pub struct Stated {
+    /// The tables of the files.
+    pub company: Company,
+    /// The self-hosted git hosts.
+    pub hosts: Vec<Forge>,
+    /// The user's token files.
+    pub tokens: Vec<TokenFile>,
+}
+
+impl Stated {
+    /// Reads the user's settings, and those of the project in the current directory.
+    pub fn read(state: ProjectState<'_>) -> anyhow::Result<Self> {
+        let company = Company::read(state)?;
+        let hosts = company.git.hosts.iter().map(|host| host.parse()).collect::<Result<_, _>>().context("reading `git.hosts`")?;
+        let tokens = company.git.tokens.iter().map(|(host, path)| format!("{host}={}", path.display()).parse());
+        let tokens = tokens.collect::<Result<_, _>>().context("reading `git.tokens`")?;
+        Ok(Self { company, hosts, tokens })
+    }
 }
 
 /// The options that say where the repositories of actions are, for a command that reads no other repository.
@@ -109,6 +139,45 @@ impl SourceOptions {
     pub fn of_environment() -> Self {
         let cache_dir = std::env::var_os("QUORATE_CACHE_DIR").map(PathBuf::from);
         Self { python: PYTHON.into(), cache_dir, ..Self::default() }
+    }
+
+    /// Completes the options with what the settings files state. Only the first call counts, because a process works on one project.
+    pub fn read_company(&self, state: ProjectState<'_>) -> anyhow::Result<()> {
+        let stated = Stated::read(state)?;
+        self.stated.get_or_init(|| stated);
+        Ok(())
+    }
+
+    /// Returns the private names of the settings that apply.
+    pub fn private(&self) -> PrivateScopes {
+        self.stated.get().map(|stated| stated.company.private.clone()).unwrap_or_default()
+    }
+
+    /// Returns the registries that the settings call public, apart from the private names.
+    pub fn public_registries(&self) -> Vec<String> {
+        self.stated.get().map(|stated| stated.company.registries.urls()).unwrap_or_default()
+    }
+
+    /// Returns the token files. Of several for one host, the first counts.
+    pub fn token_files(&self) -> Vec<TokenFile> {
+        self.git_token.iter().chain(self.stated.get().into_iter().flat_map(|stated| &stated.tokens)).cloned().collect()
+    }
+
+    fn git_hosts(&self) -> Vec<Forge> {
+        self.git_forge.iter().chain(self.stated.get().into_iter().flat_map(|stated| &stated.hosts)).cloned().collect()
+    }
+
+    /// Returns the typed options that lead to registries and repositories, each after a space and without any password.
+    pub(crate) fn typed(&self) -> String {
+        let mut options: Vec<_> = self.registry.iter().map(|(kind, url)| format!("--registry={kind}={url}")).collect();
+        options.extend(self.git_mirror.iter().map(|mirror| format!("--git-mirror={}={}", mirror.prefix, mirror.template)));
+        options.extend(self.git_forge.iter().map(|host| format!("--git-forge={host}")));
+        options.extend(self.git_token.iter().map(|token| format!("--git-token={token}")));
+        // The option describes one token, and whoever pastes the command may have another in the environment.
+        options.extend(self.git_all_public.iter().filter(|_| !self.git_token.is_empty()).map(|host| format!("--git-all-public={host}")));
+        options.extend(self.definitions.iter().map(|directory| format!("--definitions={}", directory.display())));
+        options.extend(self.no_git_direct.then(|| "--no-git-direct".to_owned()));
+        options.iter().flat_map(|option| [" ".to_owned(), for_shell(&redacted(option))]).collect()
     }
 
     /// Returns whether any repository is read from a mirror.
@@ -143,7 +212,10 @@ impl SourceOptions {
 
     /// The configured registries, by package type.
     pub fn registries(&self) -> BTreeMap<String, String> {
-        self.registry.iter().cloned().collect()
+        let is_typed = |kind| self.registry.iter().any(|(name, _)| PackageType::from_alias(name) == Some(kind));
+        let stated = self.stated.get().into_iter().flat_map(|stated| stated.company.registries.by_type());
+        let stated = stated.filter(|(kind, _)| !is_typed(*kind)).map(|(kind, url)| (kind.as_str().to_owned(), url.to_owned()));
+        stated.chain(self.registry.iter().cloned()).collect()
     }
 
     /// Returns the URLs of all configured registries.
@@ -151,13 +223,16 @@ impl SourceOptions {
     /// The scan downloads packages from these URLs, so a dependency that points to one of them is treated as coming from the public
     /// registry.
     pub(crate) fn registry_urls(&self) -> Vec<String> {
-        self.registry.iter().map(|(_, url)| url.clone()).collect()
+        self.registry.iter().map(|(_, url)| url.clone()).chain(self.public_registries()).collect()
     }
 
     /// The settings for git hosts, with the tokens from the environment.
     pub fn forges(&self) -> anyhow::Result<Forges> {
         let forges = Forges::of_environment().with_all_public(&self.git_all_public).with_public(&self.git_public_repository);
-        forges.with_mirror_ends_file(self.git_mirror_ends_file.clone()).with_tokens(&self.git_token).context("reading `--git-token`")
+        forges
+            .with_mirror_ends_file(self.git_mirror_ends_file.clone())
+            .with_tokens(&self.token_files())
+            .context("reading the tokens for git hosts")
     }
 
     /// The settings for reaching repositories.
@@ -165,7 +240,7 @@ impl SourceOptions {
         GitAccess {
             mirrors: self.git_mirror.clone(),
             mirror_ends: self.git_mirror_ends.clone(),
-            forges: self.git_forge.clone(),
+            forges: self.git_hosts(),
             direct: if self.clones() { Direct::Clone } else { Direct::Never },
             reuse: self.reuse(),
             ..GitAccess::default()
@@ -212,7 +287,7 @@ impl SourceOptions {
     pub(crate) fn inspection_settings(&self) -> anyhow::Result<String> {
         let ends = self.git_mirror_ends_file.as_ref().and_then(|path| std::fs::read(path).and_then(quorate_lockfile::decode_file).ok());
         let mirrors = (&self.git_mirror, &self.git_mirror_ends, ends);
-        let hosts = (&self.git_forge, &self.git_all_public, self.clones());
+        let hosts = (self.git_hosts(), self.private(), &self.git_all_public, self.clones());
         Ok(format!("{:?} {mirrors:?} {hosts:?} {:?}", self.registries(), self.read_definitions()?))
     }
 
@@ -226,4 +301,9 @@ fn typed_url(text: &str) -> Result<(String, String), String> {
     let pair = text.split_once('=').filter(|(kind, _)| REGISTRY_TYPES.contains(kind));
     let (kind, url) = pair.ok_or_else(|| format!("expected TYPE=URL, where TYPE is one of {}", REGISTRY_TYPES.join(", ")))?;
     Ok((kind.to_owned(), url.to_owned()))
+}
+
+/// Returns whether a scan reads the repositories of a server, such as `https://git.example`, although no setting lists it.
+pub fn is_known_git_host(server: &str) -> bool {
+    quorate_inspect::git::address::repository(&format!("{server}/owner/name")).is_some()
 }

@@ -7,7 +7,9 @@ use quorate_lockfile::PrivateScopes;
 use quorate_lockfile::project::Item;
 use quorate_proto::Timestamp;
 use quorate_proto::track_record::{Departure, DepartureKind, Weight};
+use quorate_registries::secret::redacted;
 use quorate_report::SignalStrength;
+use quorate_report::advice::for_shell;
 use quorate_tally::Policy;
 use quorate_tally::cooldown::Cooldowns;
 use quorate_tally::passage::Tolerance;
@@ -26,6 +28,8 @@ pub(crate) struct Standards {
     pub(crate) mode: Mode,
     pub(crate) cooldowns: Cooldowns,
     pub(crate) private: PrivateScopes,
+    /// The options that a suggested command needs to reach the same registries and repositories.
+    pub(crate) typed_sources: String,
     pub(crate) trust: TrustSettings,
     /// Whether the checkout's settings and commit dates count. `--no-config` is for a checkout that a pull request's author controls.
     trusts_checkout: bool,
@@ -46,7 +50,8 @@ impl Standards {
         let min_age = options.min_age.take_if(|_| invocation.mode == Mode::Scan);
         Self {
             mode: invocation.mode,
-            private: settings.private.clone(),
+            private: invocation.sources.private(),
+            typed_sources: invocation.sources.typed(),
             trust: settings.trust.clone(),
             cooldowns: settings.cooldowns().or(policy.cooldowns().unwrap_or_default()),
             trusts_checkout,
@@ -61,6 +66,17 @@ impl Standards {
     /// Returns the revision that `--since` names.
     pub(crate) fn since(&self) -> Option<&str> {
         self.options.since.as_deref()
+    }
+
+    /// Returns the arguments that scan the same change again, each after a space. Returns `None` without `--since`.
+    pub(crate) fn same_change(&self) -> Option<String> {
+        let AuditOptions { files, exclude, mirror, no_actions, .. } = &self.options;
+        let mut words = vec![format!("--since={}", for_shell(self.since()?))];
+        words.extend(files.iter().map(|path| for_shell(&path.to_string_lossy())));
+        words.extend(exclude.iter().map(|pattern| format!("--exclude={}", for_shell(pattern))));
+        words.extend(mirror.iter().map(|url| format!("--mirror={}", for_shell(&redacted(url)))));
+        words.extend(no_actions.then(|| "--no-actions".to_owned()));
+        Some(format!(" {}{}", words.join(" "), self.typed_sources))
     }
 
     /// Returns the age at which a release is settled: no cooldown and no minimum age holds it any longer.

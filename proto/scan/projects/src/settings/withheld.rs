@@ -9,7 +9,7 @@ use anyhow::Context as _;
 use quorate_lockfile::PrivateScopes;
 use serde::Deserialize;
 
-use super::file::{FILE, nearest_path, parse, read_file};
+use super::{Company, FILE, ProjectState, nearest_path, parse, read_file};
 
 /// The part of a settings file that counts even if the file does not apply.
 #[derive(Deserialize)]
@@ -19,7 +19,7 @@ struct Tables {
 }
 
 /// Adds the names from the settings files in reach of `paths` and of the current directory to `scopes`. Returns notes for the user.
-pub(crate) fn add<'p>(scopes: &mut PrivateScopes, paths: impl IntoIterator<Item = &'p Path>) -> anyhow::Result<Vec<String>> {
+pub fn add<'p>(scopes: &mut PrivateScopes, paths: impl IntoIterator<Item = &'p Path>) -> anyhow::Result<Vec<String>> {
     let mut notes = Vec::new();
     let applied = Path::new(".").join(nearest_path()).parent().and_then(|directory| directory.canonicalize().ok());
     for (directory, shown) in directories(paths)? {
@@ -41,6 +41,7 @@ pub(crate) fn add<'p>(scopes: &mut PrivateScopes, paths: impl IntoIterator<Item 
             }
         }
     }
+    scopes.withhold(Company::read(ProjectState::Ignored)?.private, "was not looked up, because your own settings list it as private");
     Ok(notes)
 }
 
