@@ -49,6 +49,7 @@ runs:
         ARGUMENTS: ${{ inputs.arguments }}
         COMMENT: ${{ inputs.comment }}
         ACTIONS: ${{ inputs.actions }}
+        ITSELF: ${{ github.action_repository }}/deploy/github@${{ github.action_ref }}
       run: '"$GITHUB_ACTION_PATH/audit" plan'
 
     # An action cannot use another one of its own revision, so the steps of setup/action.yml stand here too.
@@ -132,6 +133,7 @@ runs:
         BASE: ${{ steps.base.outputs.commit }}
         LACKS_BASE: ${{ steps.base.outputs.missing }}
         SANDBOX: ${{ steps.sandbox.outputs.sandbox }}
+        QUORATE_RUNNING_ACTION: ${{ steps.plan.outputs.itself }}
         IS_PUBLIC: ${{ github.server_url == 'https://github.com' && github.event.repository.visibility == 'public' }}
         GITHUB_TOKEN: ${{ inputs.token }}
         JOB_TOKEN: ${{ github.token }}
@@ -152,7 +154,9 @@ runs:
         BASE: ${{ steps.base.outputs.commit }}
         LACKS_BASE: ${{ steps.base.outputs.missing }}
         SANDBOX: ${{ steps.sandbox.outputs.sandbox }}
+        QUORATE_RUNNING_ACTION: ${{ steps.plan.outputs.itself }}
         IS_PUBLIC: ${{ github.server_url == 'https://github.com' && github.event.repository.visibility == 'public' }}
+        QUORATE_LISTED_SINCE: ${{ steps.download.outputs.began }}
         GITHUB_TOKEN: ${{ !steps.download.outputs.builds && inputs.token || '' }}
         JOB_TOKEN: ${{ !steps.download.outputs.builds && github.token || '' }}
       run: '"$GITHUB_ACTION_PATH/audit" run'
@@ -186,7 +190,10 @@ runs:
 
     - name: Show the findings in code scanning
       if: ${{ !cancelled() && inputs.format == 'sarif' && steps.audit.outputs.report }}
-      uses: github/codeql-action/upload-sarif@8aad20d150bbac5944a9f9d289da16a4b0d87c1e # v4.36.2
-      with:
-        sarif_file: ${{ steps.audit.outputs.report }}
-        category: quorate
+      # The token of a fork's pull request cannot upload, and the job summary has the report too.
+      continue-on-error: ${{ github.event_name == 'pull_request' }}
+      shell: bash
+      env:
+        REPORT: ${{ steps.audit.outputs.report }}
+        GITHUB_TOKEN: ${{ github.token }}
+      run: '"$GITHUB_ACTION_PATH/upload"'

@@ -57,7 +57,7 @@ quorate-audit:
     QUORATE_AUDIT_SOURCE: $[[ inputs.source ]]
   script:
     - |
-      # Choose the command. A policy without its server must fail, so either input chooses `quorate audit`.
+      # Choose the command. A policy without its server must fail, so either input chooses an audit.
       subcommand=scan
       if [ -n "$QUORATE_POLICY$QUORATE_SERVER" ]; then subcommand=audit; fi
       # GitLab also sets the variable of an input that was not given, and `quorate` rejects an empty file name.
@@ -79,7 +79,7 @@ quorate-audit:
         export GIT_CONFIG_GLOBAL="$scratch/gitconfig"
       fi
     - |
-      # Get `quorate`.
+      # Get the program.
       download() {
         curl --fail --silent --show-error --location --retry 3 --output "$scratch/download" "$1"
         echo "${QUORATE_AUDIT_SHA256:?set the input sha256}  $scratch/download" | sha256sum -c
@@ -123,6 +123,11 @@ quorate-audit:
           set -- "$@" --since "$commit"
         else
           echo "This job has no earlier commit to compare with, so all packages are audited."
+          # The history shows how long a package has been pinned, which counts if its registry states no upload time.
+          if [ "$(git rev-parse --is-shallow-repository 2>/dev/null)" = true ]; then
+            git fetch --quiet --no-tags --no-recurse-submodules --unshallow origin "$(git rev-parse HEAD)" ||
+              echo "The history could not be fetched, so old packages may be held as new."
+          fi
           # Without its base, a merge request would be checked under its own quorate.toml.
           if [ -n "${CI_MERGE_REQUEST_IID:-}${CI_MERGE_REQUEST_DIFF_BASE_SHA:-}${CI_EXTERNAL_PULL_REQUEST_IID:-}" ]; then
             echo "The scan uses its default settings, because it cannot read the quorate.toml of the merge request's base."
@@ -141,14 +146,15 @@ quorate-audit:
         # GitHub Actions are checked only on request.
         given --actions || given --no-actions || set -- "$@" --no-actions
         export QUORATE_CACHE_DIR="${QUORATE_CACHE_DIR:-$PWD/.quorate/cache}"
-        # Above 2 GiB, only the memory of earlier releases stays.
+        # Above 2 GiB, only the memory of earlier releases and of first sightings stays.
         if [ -d .quorate/cache ] && [ "$(du -sk .quorate/cache | cut -f 1)" -gt 2097152 ]; then
           chmod -R u+w .quorate/cache
-          find .quorate/cache -mindepth 1 -maxdepth 1 ! -name 'memory-*' -exec rm -r {} +
+          find .quorate/cache -mindepth 1 -maxdepth 1 ! -name 'memory-*' ! -name derived -exec rm -r {} +
+          [ ! -d .quorate/cache/derived ] || find .quorate/cache/derived -mindepth 1 -maxdepth 1 ! -name 'seen-*' -exec rm -r {} +
         fi
       fi
     - |
-      # Rebuild if the job has a sandbox. `quorate-node` takes long to compile, so it is only compiled if bubblewrap starts.
+      # Rebuild if the job has a sandbox. The node takes long to compile, so it is only compiled if bubblewrap starts.
       if [ $subcommand = scan ] && ! given --no-build; then
         if [ -n "$QUORATE_AUDIT_SOURCE" ] && ! command -v quorate-node && bwrap --unshare-user --ro-bind / / true; then
           compile quorate-node quorate-node

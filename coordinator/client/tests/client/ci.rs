@@ -13,7 +13,6 @@ use crate::pack::with_pack;
 use crate::web::{Reply, serve};
 use crate::world::World;
 
-const UPLOAD: &str = "github/codeql-action/upload-sarif";
 const SETUP: &str = "deploy/github/setup";
 
 /// Stands for a released program.
@@ -114,12 +113,14 @@ fn a_job_with_a_policy_fails_for_what_is_new() {
 #[test]
 fn the_action_uploads_sarif_on_request_and_only_if_the_audit_wrote_it() {
     let network = with_pack();
-    let runner = Runner::new(network.world.home.path(), programs());
+    let api = serve([("/repos/team/app/code-scanning/sarifs".to_owned(), Reply::Bytes(b"upload-accepted".to_vec()))].into());
+    let runner =
+        Runner::new(network.world.home.path(), programs()).context("github.repository", "team/app").variable("GITHUB_API_URL", &api);
     let job = github(&runner, &[("policy", "policy.toml"), ("server", &network.server), ("format", "sarif")]);
-    assert_eq!((job.code, job.uses_of(UPLOAD)[0]["sarif_file"].as_str()), (1, "quorate-audit.sarif"));
+    assert!(job.code == 1 && job.log.contains("upload-accepted"), "{job:?}");
     assert!(job.summary.contains("pkg:pypi/evil@1.0"), "{}", job.summary);
     let job = github(&runner, &[("policy", "absent.toml"), ("server", &network.server), ("format", "sarif")]);
-    assert!(job.code == 2 && job.uses_of(UPLOAD).is_empty() && job.summary.contains("without a report"), "{job:?}");
+    assert!(job.code == 2 && !job.log.contains("upload-accepted") && job.summary.contains("without a report"), "{job:?}");
 }
 
 #[test]
