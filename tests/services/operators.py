@@ -1,0 +1,73 @@
+"""What operators and maintainers do in the project's directory, without any option for hosts or registries."""
+
+import json
+import re
+from functools import partial
+from pathlib import Path
+
+from company import Company, wait_for
+from releases import HIJACKED, HONEST, PACKAGES, PRIVATE, PUBLIC
+
+COORDINATOR = "http://127.0.0.1:8080"
+MONITORING = "127.0.0.1:9100"
+
+
+def check_rebuilds(company: Company, project: Path) -> None:
+    company.run("git switch -q honest", project)
+    report = company.run("quorate scan --rebuild=all --machine-toolchains --format json", project, code=3).stdout
+    states = [package["state"] for package in json.loads(report)["packages"] if package["status"] != "skipped"]
+    assert len(states) == len(PACKAGES) and set(states) <= {"reproduced", "equivalent"}, report
+
+    company.run(f"quorate-node attest build --machine-toolchains --out {company.root}/findings.json", project)
+    assert_only_public((company.root / "findings.json").read_text())
+
+    own = PRIVATE[-1]
+    company.run("git restore .", own.checkout(company))
+    company.run(f"quorate-node check --machine-toolchains --checkout {own.checkout(company)} {own.wheel(company, HONEST)}", project)
+
+
+def check_node(company: Company, project: Path) -> None:
+    company.run("git switch -q honest", project)
+    config = f"--config {company.root}/coordinator/coordinator.toml"
+    addresses = f"--address {COORDINATOR} --listen 127.0.0.1:8080 --mesh-listen 127.0.0.1:4002"
+    invitation = company.run(f"quorate-coordinator setup {addresses} --no-start {config}").stdout.strip()
+    company.run(f"quorate-coordinator watch add . {config}", project)
+    assert_only_public(company.run(f"quorate-coordinator watch list {config}").stdout)
+    coordinator = company.start("coordinator", f"quorate-coordinator run {config}", 8080)
+    company.run(f"{invitation} --name corp --dir ../../node --monitoring {MONITORING} --no-start", project)
+    with (company.root / "node/node.toml").open("a") as settings:
+        settings.write('\n[build]\ntoolchains = "machine"\n')
+    node = company.start("node", "quorate-node run --config node/node.toml", 9100)
+
+    def has_logged(pattern: str) -> bool:
+        return re.search(pattern, (company.root / "node.log").read_text()) is not None
+
+    for package in PUBLIC:
+        for line in (f"result signed.*{package.name}@{HONEST}", f"accuses a release.*{package.name}@{HIJACKED}"):
+            wait_for(f"`{line}` in the node's log", partial(has_logged, line))
+    assert not has_logged(f"accuses a release.*@{HONEST}")
+    assert_only_public(company.run("quorate-node feed --dir node/data").stdout)
+    company.run(f"curl --fail-with-body -sS http://{MONITORING}/readyz")
+    check_gate(company, project)
+    node.terminate()
+    node.wait()
+
+    # Without the company's statement, a registry that has credentials counts as private, and the node must say so.
+    (company.root / "node/company.toml").unlink()
+    assert "is not followed" in company.run("quorate-node doctor --config node/node.toml").stdout
+    node = company.start("node", "quorate-node run --config node/node.toml", 9100)
+    wait_for("/readyz to name the list", lambda: "is not followed" in company.run(f"curl -sS http://{MONITORING}/readyz").stdout)
+    node.terminate()
+    coordinator.terminate()
+
+
+def check_gate(company: Company, project: Path) -> None:
+    gate = company.start("gate", f"env -C {project} quorate gate --policy {company.root}/node/policy.toml --server {COORDINATOR}", 8620)
+    for package in PACKAGES:
+        page = f"npm/{package.name}" if package.kind == "npm" else f"pypi/simple/{package.name}/"
+        assert package.name in company.run(f"curl --fail-with-body -sS http://127.0.0.1:8620/{page}").stdout
+    gate.terminate()
+
+
+def assert_only_public(text: str) -> None:
+    assert [package for package in PACKAGES if package.name.split("/")[-1] in text] == PUBLIC, text
