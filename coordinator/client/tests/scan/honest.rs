@@ -164,3 +164,31 @@ fn a_release_is_compared_with_earlier_ones_that_do_not_name_its_repository() {
         assert_eq!(status(&world), expected, "{earlier}");
     }
 }
+
+#[test]
+fn an_edited_file_that_nothing_names_passes_only_if_it_configures_a_development_tool() {
+    for (path, expected) in [(".travis.yml", "pass"), ("tsconfig.build.json", "pass"), ("tsconfig.json", "fail"), ("wallets.json", "fail")]
+    {
+        let mut world = World::new(Lock::Npm);
+        committed(&world.path("forge/bravo"), &[(path, "[1]")], 702);
+        let base = release(&mut world, "1.0.0", CODE, &[(path, "[1]")], 700);
+        world.pin(&[base]);
+        let pin = release(&mut world, "1.1.0", CODE, &[(path, "[2]")], 20);
+        world.pin(&[pin]);
+        assert_eq!(status(&world), expected, "{path}");
+    }
+}
+
+#[test]
+fn a_file_that_used_to_be_generated_fails_once_it_hides_a_committed_module() {
+    let mut world = World::new(Lock::Npm);
+    let repository = world.path("forge/bravo");
+    committed(&repository, &[(".gitignore", "table.js")], 702);
+    let base = release(&mut world, "1.0.0", LOADER, &[("table.js", "one();\n")], 700);
+    world.pin(&[base]);
+    let module = ("table/index.js", "two();\n");
+    committed(&repository, &[module], 200);
+    let pin = release(&mut world, "1.1.0", LOADER, &[module, ("table.js", INJECTED)], 100);
+    world.pin(&[pin]);
+    assert_eq!(status(&world), "fail");
+}

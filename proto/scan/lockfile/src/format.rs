@@ -186,6 +186,7 @@ fn by_first_entry(text: &str) -> Option<Format> {
         {
             Some(Format::DpkgQuery)
         }
+        ([line], _) if line.starts_with("pkg:") => None,
         ([line], _) if line.splitn(3, ':').count() == 3 && line.contains('=') && !line.contains("//") && !line.starts_with('-') => {
             Some(Format::GradleLock)
         }

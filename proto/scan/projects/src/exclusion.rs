@@ -7,9 +7,8 @@ use std::sync::Arc;
 use ignore::gitignore::{Gitignore, GitignoreBuilder};
 use quorate_lockfile::project::Open;
 
-use crate::coverage::parse;
 use crate::locks::project_of;
-use crate::names::{Kind, kind};
+use crate::names::{Kind, family, kind};
 use crate::search::SearchError;
 use crate::vendored::VENDOR_DIRECTORIES;
 
@@ -50,17 +49,21 @@ impl Exclusion {
         let has_lock = || found.range(package.to_owned()..).take_while(|other| other.starts_with(package)).any(is_lock_above);
         let is_manifest = matches!(kind(file), Some(Kind::Manifest(_))) || file.ends_with("pom.xml") || file.ends_with("bower.json");
         let lists = [("Cargo.lock", package.join(".cargo-checksum.json")), ("go.mod", vendor.join("modules.txt"))];
-        let is_installed = || file.ends_with("package.json") && has_npm_members(vendor, open);
+        // `Cargo.lock` has the dependencies of a local crate, but not those for its tests, so it would seem incomplete.
+        let is_installed = || !file.ends_with("Cargo.toml") && is_named_by_project(file, package, found, open);
         (is_manifest && !has_lock() && !is_installed())
             || lists.iter().any(|(lock, list)| found.contains(&vendor.with_file_name(lock)) && open(list).is_ok())
     }
 }
 
-/// Returns whether the JavaScript project beside a vendor directory installs packages from it, and therefore their dependencies too.
-fn has_npm_members(vendor: &Path, open: Open<'_>) -> bool {
-    let leads_there = |pattern: &&str| Path::new(pattern).iter().any(|name| Some(name) == vendor.file_name() || name == "**");
-    let paths = ["package.json", "pnpm-workspace.yaml"].map(|name| vendor.with_file_name(name));
-    paths.iter().filter_map(|path| parse(path, &open(path).ok()?)).any(|manifest| manifest.local_patterns().iter().any(leads_there))
+/// Returns whether one of the project's own dependency files may install the vendored `package` that has this `manifest`.
+fn is_named_by_project(manifest: &Path, package: &Path, found: &BTreeSet<PathBuf>, open: Open<'_>) -> bool {
+    let vendor = package.parent().unwrap_or(package);
+    let [directory, name] = [vendor, package].map(|path| path.file_name().unwrap_or_default().to_string_lossy());
+    let is_own =
+        |other: &&PathBuf| !other.starts_with(vendor) && (family(other) == family(manifest) || other.ends_with("pnpm-workspace.yaml"));
+    let mut texts = found.iter().filter(is_own).filter_map(|other| quorate_lockfile::decode(&open(other).ok()?));
+    texts.any(|text| [&*name, "*"].iter().any(|name| text.replace('\\', "/").contains(&format!("{directory}/{name}"))))
 }
 
 /// Compiles the lines of a `.gitignore` file in `directory`.

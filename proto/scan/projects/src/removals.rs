@@ -7,6 +7,7 @@ use std::path::Path;
 
 use quorate_lockfile::decode;
 use quorate_lockfile::project::Open;
+use quorate_proto::Purl;
 
 use crate::File;
 use crate::earlier::Earlier;
@@ -16,6 +17,8 @@ pub(crate) struct Removal {
     pub(crate) names: BTreeSet<String>,
     /// Whether a tool writes the file, and no package was added or upgraded. Only a changed manifest can then explain the removal.
     pub(crate) needs_changed_manifest: bool,
+    /// Whether the file still lists one of them as a dependency of another package.
+    pub(crate) is_still_needed: bool,
     /// The option with which the client refuses an incomplete file.
     pub(crate) strict_option: &'static str,
 }
@@ -34,15 +37,32 @@ impl Removal {
         if now.is_empty() || (!is_of_cargo && now.iter().any(|entry| !entry.digests.is_empty())) {
             return None;
         }
-        let kept: BTreeSet<_> = now.iter().filter_map(|entry| Some(entry.purl.as_ref()?.without_version())).collect();
-        let removed = then.iter().filter(|entry| entry.purl.as_ref().is_some_and(|purl| !kept.contains(&purl.without_version())));
+        // A new environment marker removes the pin on some machines.
+        let kept: BTreeSet<_> = now.iter().filter_map(|entry| Some((entry.purl.as_ref()?.without_version(), &entry.marker))).collect();
+        let is_kept =
+            |package: &Purl, marker| [&None, marker].into_iter().any(|marker| kept.contains(&(package.without_version(), marker)));
+        let removed = then.iter().filter(|entry| entry.purl.as_ref().is_some_and(|package| !is_kept(package, &entry.marker)));
         let names: BTreeSet<_> = removed.filter_map(|entry| entry.name.clone()).collect();
         let releases: BTreeSet<_> = then.iter().map(|entry| &entry.purl).collect();
         let is_generated = is_of_cargo || decode(&folder.open(&lock.path).ok()?)?.contains("# via");
+        let text = decode(&lock.open(&lock.path).ok()?)?;
         (!names.is_empty()).then(|| Self {
+            is_still_needed: is_of_cargo && names.iter().any(|name| text.contains(&format!("\n \"{name}\","))),
             names,
             needs_changed_manifest: is_generated && now.iter().all(|entry| releases.contains(&entry.purl)),
             strict_option: if is_of_cargo { "--locked" } else { "--no-deps" },
         })
     }
+}
+
+/// Returns whether a manifest's change can make a package unnecessary. Comments and added lines cannot, unless they turn features off.
+pub(crate) fn may_need_less(manifest: &Path, lock: &File, folder: &Earlier) -> bool {
+    let [now, then] = [lock.open(manifest), folder.open(manifest)].map(|bytes| {
+        let text = bytes.ok().and_then(|bytes| decode(&bytes)).unwrap_or_default();
+        let lines = text.lines().filter_map(|line| line.split('#').next()).map(str::trim).filter(|line| !line.is_empty());
+        lines.map(str::to_owned).collect::<Vec<_>>()
+    });
+    let turned_off = |lines: &[String]| lines.iter().filter(|line| line.contains("false") || line.contains("exclude")).count();
+    let mut remaining = now.iter();
+    !then.iter().all(|line| remaining.any(|other| other == line)) || turned_off(&now) > turned_off(&then)
 }

@@ -16,7 +16,7 @@ use crate::earlier::Earlier;
 use crate::locks::script_of;
 use crate::names::{family, lock_family};
 use crate::read::is_missing;
-use crate::removals::Removal;
+use crate::removals::{Removal, may_need_less};
 use crate::search::Found;
 use crate::tracked::Tracked;
 
@@ -151,13 +151,13 @@ fn changed_files<'f>(folder: &Earlier, now: &'f Found, then: &'f Found) -> BTree
 fn of_removals(folder: &Earlier, now: &Found, changed: &BTreeSet<&Path>, notes: &mut BTreeSet<String>) -> Vec<Item> {
     let mut items = Vec::new();
     for lock in now.files.iter().filter(|file| changed.contains(file.path.as_path())) {
-        let Some(Removal { names, needs_changed_manifest, strict_option }) = Removal::of(lock, folder) else { continue };
+        let Some(Removal { names, needs_changed_manifest, is_still_needed, strict_option }) = Removal::of(lock, folder) else { continue };
         let input = lock.path.with_extension("in");
-        let has_changed_manifest = !folder.has_same(&input, &lock.open(&input))
-            || changed.iter().any(|other| **other != lock.path && family(other) == family(&lock.path));
+        let manifests = changed.iter().copied().filter(|other| *other != lock.path && family(other) == family(&lock.path));
+        let has_changed_manifest = manifests.chain([input.as_path()]).any(|manifest| may_need_less(manifest, lock, folder));
         let names = listed(&names);
-        if needs_changed_manifest && !has_changed_manifest {
-            items.push(for_review(lock, format!("it drops {names} although no manifest has changed, so a client may install any version")));
+        if is_still_needed || (needs_changed_manifest && !has_changed_manifest) {
+            items.push(for_review(lock, format!("it drops the pin of {names} for no visible reason, so a client may install any version")));
         } else {
             let file = lock.path.display();
             notes.insert(format!(

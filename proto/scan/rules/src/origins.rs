@@ -28,7 +28,7 @@ use quorate_proto::account::{Change, Effect, Origins};
 
 pub use crate::commit_files;
 use crate::commit_files::CommitFiles;
-use crate::contents::file_kinds::{is_compiled, is_named_as_document};
+use crate::contents::file_kinds::{is_compiled, is_for_a_tool, is_named_as_document};
 use crate::contents::{Contents, Declared, Field, PackageFile, PackagingRules, REGISTRY_ENTRY, Role};
 use crate::releases::baseline::Baseline;
 use crate::syntax::is_declarations_only;
@@ -149,7 +149,10 @@ impl FileOrigins {
         let new: Vec<_> = self.open.iter().filter(|open| !open.is_generated && open.change.effect.accuses()).collect();
         let names: HashSet<_> = new.iter().map(|open| &open.change.member).collect();
         let members = &evidence.published.members;
-        let is_added = |place: &usize| names.contains(&members[*place].packed.name) && !made.contains_key(&members[*place].path);
+        let is_added = |place: &usize| {
+            names.contains(&members[*place].packed.name)
+                && (!made.contains_key(&members[*place].path) || is_for_a_tool(&members[*place].path))
+        };
         let added: BTreeSet<_> = self.unproven.iter().copied().filter(is_added).collect();
         if added.len() != new.len() {
             return;

@@ -471,3 +471,10 @@ fn a_removal_that_a_manifest_may_explain_gets_a_note() {
     let project = repository.changes("").project;
     assert!(project.items.is_empty() && project.notes.iter().any(|note| note.contains("drops `core`")), "{project:?}");
 }
+
+#[test]
+fn a_marker_removes_a_pin_too_and_a_comment_in_the_manifest_explains_nothing() {
+    let repository = Repository::with(&[("requirements.in", "lib\n"), ("requirements.txt", "lib==1.0\ncore==1.0\n  # via lib\n")]);
+    repository.write(&[("requirements.in", "lib # ours\n"), ("requirements.txt", "lib==1.0\ncore==1.0 ; python_version < '3'\n")]);
+    assert!(repository.changes("").project.items.iter().any(|item| item.entry.reviewable_digest().is_some()));
+}

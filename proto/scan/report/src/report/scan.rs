@@ -142,7 +142,7 @@ impl Scanned<'_> {
         let others = self.assessment.files_left_out + named.len().saturating_sub(NAMED_FILES_MAX);
         let mut text = Prose::default();
         for (place, path) in named.iter().take(NAMED_FILES_MAX).enumerate() {
-            text = text.then(if place == 0 { "Also unexplained: " } else { ", " }).quoting(*path);
+            text = text.then(if place == 0 { "Not in the source, and not shown: " } else { ", " }).quoting(*path);
         }
         match (named.is_empty(), others) {
             (true, 0) => None,

@@ -246,6 +246,13 @@ pub(crate) fn is_of_developers(path: &str) -> bool {
     is_state || (OF_DEVELOPERS.iter().any(|name| top.starts_with(name)) && top != ".git")
 }
 
+/// Returns whether a file has settings for a development tool. Any other data may be what a package's users import.
+pub(crate) fn is_for_a_tool(path: &str) -> bool {
+    let is_named_so = ["biome.", "codecov.", "lerna.", "renovate.", "tsconfig.", "typedoc."].iter().any(|start| path.starts_with(start));
+    // Some runtimes obey the `tsconfig.json` of a dependency.
+    is_settings(path) && (is_of_developers(path) || (is_named_so && path != "tsconfig.json" && !path.contains('/')))
+}
+
 /// If `path` is the `.pth` file that setuptools writes for a namespace package, returns the part before the Python version.
 ///
 /// For example, `demo-1.0-py3.12-nspkg.pth` gives `demo-1.0`.

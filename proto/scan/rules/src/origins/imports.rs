@@ -60,27 +60,33 @@ impl Evidence<'_> {
         module_name(&member.key).zip(self.alike().next()).filter(|_| is_new)
     }
 
-    /// Returns whether `member` is a new file that would be imported in place of a committed module or a dependency.
+    /// Returns whether `member` would newly be imported in place of a committed module or a dependency.
     ///
     /// For example, a new `a/__init__.py` shadows `a.py`. Always false if there is a rebuild.
     pub(super) fn takes_over_an_import(&self, member: &PackageFile) -> bool {
-        let is_new = self.rebuilt.is_none() && self.alike().next().is_some_and(|nearest| !nearest.has_path(member));
+        let Some(nearest) = self.alike().next().filter(|_| self.rebuilt.is_none()) else { return false };
+        let is_new = !nearest.has_path(member);
         let path = member.path.as_str();
         let hidden = match path.rsplit_once('/') {
             Some((module, "index.js" | "index.json" | "index.node" | "package.json")) => format!("{module}.js"),
             Some((module, "__init__.py")) => format!("{module}.py"),
-            _ => format!("{path}.js"),
+            _ => path.strip_suffix(".js").map_or_else(|| format!("{path}.js"), |module| format!("{module}/index.js")),
         };
-        let was_published = || self.alike().next().is_some_and(|nearest| nearest.paths().any(|known| known == hidden));
         // A `node_modules` directory matters only next to committed code. Bundlers also copy dependencies into their output directory, but
         // no committed code imports them from there.
         let is_beside_source = |(folder, _): (&str, &str)| {
             let is_there = |other: &&PackageFile| other.path.strip_prefix(folder).is_some_and(|rest| rest.starts_with('/'));
             self.published.members.iter().filter(is_there).any(|other| other.is_code() && self.tree.has_in_place(other))
         };
-        let hides_a_module = self.tree.has_own_path(&hidden) && was_published();
-        is_new
-            && (hides_a_module || path.split_once("/node_modules/").is_some_and(is_beside_source) || self.overwrites_a_dependency(member))
+        // Either file can be the new one.
+        let hides_a_module = self.tree.has_own_path(&hidden)
+            && if nearest.paths().any(|known| known == hidden) {
+                is_new
+            } else {
+                !is_new && self.published.members.iter().any(|other| other.path == hidden)
+            };
+        hides_a_module
+            || (is_new && (path.split_once("/node_modules/").is_some_and(is_beside_source) || self.overwrites_a_dependency(member)))
     }
 
     /// Returns whether `member` is empty or copied from elsewhere in the commit, and would overwrite a dependency's module.

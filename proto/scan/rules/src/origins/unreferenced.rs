@@ -5,7 +5,7 @@
 use std::collections::BTreeSet;
 
 use super::Evidence;
-use crate::contents::file_kinds::{is_compiled, module_name};
+use crate::contents::file_kinds::{is_compiled, is_for_a_tool, module_name};
 use crate::contents::{Loading, PackageFile, Role};
 use crate::loading::references::{self, Referrer};
 
@@ -43,14 +43,15 @@ fn with_neighbours(evidence: &Evidence<'_>, candidates: &BTreeSet<usize>) -> BTr
 
 /// Returns whether `member` is harmless if nothing refers to it.
 ///
-/// The commit must have no file at its path, no tool may load a file of its kind automatically, and it must not hide another module.
+/// The commit must have no file at its path, unless that only configures a development tool. No tool may load a file of its kind
+/// automatically, and it must not hide another module.
 fn may_be_stray(evidence: &Evidence<'_>, member: &PackageFile) -> bool {
     let may_hide = |other: &PackageFile| is_same_module(other, member) && !is_committed_package(evidence, other, member);
     let is_alike = |other: &&PackageFile| other.path.eq_ignore_ascii_case(&member.path) || may_hide(other);
     member.role == Role::Plain
         && !is_compiled(&member.path, member.content())
         && !member.path.split('/').any(|part| part == ".." || part.eq_ignore_ascii_case("node_modules") || part.contains('\\'))
-        && !evidence.tree.has_path(&member.path)
+        && (!evidence.tree.has_path(&member.path) || is_for_a_tool(&member.path))
         && evidence.packer.loading(evidence.published, member) != Loading::Unknown
         && evidence.published.members.iter().filter(is_alike).count() == 1
 }

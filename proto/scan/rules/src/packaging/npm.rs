@@ -8,7 +8,7 @@ use quorate_normalize::ArchiveMember;
 use quorate_proto::account::Effect;
 use serde_json::{Map, Value, json};
 
-use crate::contents::file_kinds::{extension, file_name, is_resource, names_a_platform};
+use crate::contents::file_kinds::{extension, file_name, is_for_a_tool, is_resource, names_a_platform};
 use crate::contents::{Contents, Declarations, Declared, Field, Loading, Manifests, PackageFile, PackagingRules, Role};
 use crate::git::url::{public_repository, self_hosted_repository};
 use settings::CommittedSettings;
@@ -60,7 +60,7 @@ impl PackagingRules for NpmPackaging {
         match extension(name) {
             _ if links_folder || member.path == "server.js" => Loading::Unknown,
             _ if member.path.starts_with('.') && is_resource(&member.path) => Loading::Never,
-            _ if is_setting => Loading::Unknown,
+            _ if is_setting && !is_for_a_tool(&member.path) => Loading::Unknown,
             "js" | "cjs" | "mjs" | "jsx" | "ts" | "cts" | "mts" | "tsx" | "json" => Loading::ByName,
             _ if is_resource(&member.path) => Loading::Never,
             _ => Loading::Unknown,

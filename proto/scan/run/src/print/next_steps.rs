@@ -72,7 +72,7 @@ fn of_failure(decided: &Decided<'_>, clause: Option<Clause>) -> Vec<Prose> {
         // `quorate affected` needs a network, whereas this search works in every project.
         let search = format!(
             "echo {} > affected.txt && quorate scan --against affected.txt",
-            for_shell(&decided.result.name(decided.facts.entry()))
+            for_shell(decided.result.name(decided.facts.entry()).split("?repository_url=").next().unwrap_or_default())
         );
         steps.push(Prose::new(format!("{CHECK_AFFECTED} ")).quoting(search));
         steps.push(Prose::new(rotate));
