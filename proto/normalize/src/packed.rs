@@ -127,7 +127,13 @@ fn lint_rest(codec: Codec, rest: &[u8], reading: &mut Reading<'_>) {
     } else {
         (AnomalyKind::TrailingData, format!("data after the {word} stream"))
     };
-    reading.findings.add(kind, None, format!("{what}: {}", describe(rest)));
+    let detail = format!("{what}: {}", describe(rest));
+    // BSD tar fills its last block with zeros, from which no reader can unpack anything.
+    if without_leading_zeros(rest).is_empty() {
+        reading.findings.add_harmless(kind, None, detail);
+    } else {
+        reading.findings.add(kind, None, detail);
+    }
 }
 
 fn without_leading_zeros(bytes: &[u8]) -> &[u8] {

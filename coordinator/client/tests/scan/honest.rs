@@ -192,3 +192,13 @@ fn a_file_that_used_to_be_generated_fails_once_it_hides_a_committed_module() {
     world.pin(&[pin]);
     assert_eq!(status(&world), "fail");
 }
+
+#[test]
+fn an_editor_s_settings_pass_unless_code_names_their_directory() {
+    for (code, expected) in [("require(name + '.json');\n", "pass"), ("require('./.vscode/' + name + '.json');\n", "fail")] {
+        let mut world = pinning(code);
+        let pin = release(&mut world, "1.1.0", code, &[(".vscode/settings.json", "{}")], 3);
+        world.pin(&[pin]);
+        assert_eq!(status(&world), expected, "{code}");
+    }
+}

@@ -129,3 +129,12 @@ fn tar_link_target_and_type_are_never_dropped() {
 fn gzip_content_alone_is_seen() {
     assert_difference_is_seen(&gzip(b"x", 6), &gzip(b"y", 6), "p.gz", DifferenceClass::Content);
 }
+
+#[test]
+fn only_zeros_after_the_gzip_stream_leave_one_reading() {
+    for (rest, is_harmless) in [(vec![0; 504], true), ([vec![0; 504], packed()].concat(), false)] {
+        let read =
+            quorate_normalize::members_with_structure(&[packed(), rest].concat(), TAR_GZ, &quorate_normalize::Limits::default(), 1 << 20);
+        assert_eq!(read.unwrap().1.ambiguities.is_empty(), is_harmless);
+    }
+}

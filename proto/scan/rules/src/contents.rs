@@ -281,7 +281,8 @@ impl Contents {
         let member = |packed: ArchiveMember| {
             let parts: Vec<_> = packed.name.split('/').filter(|part| !matches!(*part, "" | ".")).collect();
             let path = parts[usize::from(has_top_folder && parts.len() > 1)..].join("/");
-            let blobs = packed.content.as_deref().map(|content| BlobIds::of(content, packed.digest).all()).unwrap_or_default();
+            let mut blobs = packed.content.as_deref().map(|content| BlobIds::of(content, packed.digest).all()).unwrap_or_default();
+            blobs.extend(packed.content.iter().flat_map(|content| blobs_of_wheel_script(&path, content)));
             let text = packed.content.as_deref().and_then(|content| std::str::from_utf8(content).ok());
             PackageFile {
                 key: path.replace(version, OWN_VERSION),
@@ -461,4 +462,12 @@ impl Manifests {
 /// Splits a text into words that could be names of files or packages.
 pub fn words(text: &str) -> impl Iterator<Item = &str> {
     text.split(|c: char| !c.is_alphanumeric() && !"-_.".contains(c)).filter(|word| !word.is_empty())
+}
+
+/// Returns the object IDs that a script in a wheel may have had before the build replaced its first line with `#!python`.
+fn blobs_of_wheel_script(path: &str, content: &[u8]) -> Vec<String> {
+    let Some(code) = content.strip_prefix(b"#!python\n").filter(|_| path.contains(".data/scripts/")) else { return Vec::new() };
+    let originals =
+        ["env python", "env python3", "python", "python3"].map(|program| [format!("#!/usr/bin/{program}\n").as_bytes(), code].concat());
+    originals.iter().flat_map(|original| BlobIds::of(original, Digest::of(original)).all()).collect()
 }

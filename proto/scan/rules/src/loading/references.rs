@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use memchr::memmem;
 
 use crate::capability::runs_other_code;
-use crate::contents::file_kinds::{extension, file_name, is_of_developers, module_name, parent};
+use crate::contents::file_kinds::{extension, file_name, is_for_a_tool, is_of_developers, module_name, parent};
 use crate::contents::{Contents, Loading, PackageFile, PackagingRules, Role};
 use crate::syntax::{Language, References};
 
@@ -177,8 +177,10 @@ impl<'a> Referrer<'a> {
         // Node.js imports modules without their extension, so the name of a hidden directory is enough.
         let hidden_folder = path.split_once('/').map(|(top, _)| top).filter(|top| top.starts_with('.') && module_name(path).is_some());
         let is_script = matches!(language(self.member), Some(Language::JavaScript(_)));
+        // Much code mentions `.json`, but that does not lead into the directory of an editor or another development tool.
+        let may_find_it = !is_for_a_tool(path) || has_word(&self.text, path.split('/').next().unwrap_or_default());
         has_word(&self.text, file_name(path))
-            || (names_kind && !kind.is_empty())
+            || (names_kind && !kind.is_empty() && may_find_it)
             || hidden_folder.is_some_and(|top| is_script && self.names_word(top, ""))
     }
 

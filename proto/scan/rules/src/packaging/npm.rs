@@ -305,6 +305,10 @@ pub fn repository_in(text: &str, repository: fn(&str) -> Option<String>) -> Opti
     }
     for scheme in ["git://", "ssh://", "http://", "https://", "git:"] {
         if let Some(rest) = text.strip_prefix(scheme) {
+            // A number after the colon is a port, unless only a name follows it, as in `host:1234/name`.
+            if url::Url::parse(text).is_ok_and(|url| url.port().is_some() && url.path().trim_matches('/').contains('/')) {
+                return repository(text);
+            }
             return repository(&https(rest)).or_else(|| repository(&https(&rest.replacen(':', "/", 1))));
         }
     }
@@ -318,6 +322,13 @@ pub fn repository_in(text: &str, repository: fn(&str) -> Option<String>) -> Opti
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_port_is_not_taken_for_an_owner() {
+        let found = |text| repository_in(text, crate::git::url::self_hosted_repository);
+        assert_eq!(found("git+https://git.example:3000/o/n.git").as_deref(), Some("https://git.example:3000/o/n"));
+        assert_eq!(found("git+ssh://git@git.example:2222/o/n.git").as_deref(), Some("https://git.example/o/n"));
+    }
 
     #[test]
     fn a_program_of_the_entry_must_follow_from_the_manifest() {
