@@ -62,5 +62,7 @@ def check(company: Company, project: Path) -> None:
     (project / "affected.txt").unlink()
 
     # The cache now has the private repositories, but a package that is not listed as private must not reach them.
-    unlisted = f"quorate scan --no-config --git-forge {GIT_HOST} --registry npm={PRIVATE[0].registry} npm:{PRIVATE[0].name}@{HONEST}"
-    assert json.loads(company.run(f"{unlisted} --format json", code=None).stdout)["packages"][0].get("evidence") != "checked"
+    settings = (project / "quorate.toml").read_text()
+    write(project, {"quorate.toml": settings.replace(PRIVATE[0].name, "@corp/other")})
+    assert "[[private]]" in company.run(f"{AFTER_COOLDOWN} quorate scan npm:{PRIVATE[0].name}@{HIJACKED}", project, code=3).stdout
+    write(project, {"quorate.toml": settings})

@@ -31,6 +31,10 @@ def check_node(company: Company, project: Path) -> None:
     config = f"--config {company.root}/coordinator/coordinator.toml"
     addresses = f"--address {COORDINATOR} --listen 127.0.0.1:8080 --mesh-listen 127.0.0.1:4002"
     invitation = company.run(f"quorate-coordinator setup {addresses} --no-start {config}").stdout.strip()
+    company.run("sed -i s/^..private/[[Private/ quorate.toml", project)
+    for directory in (project, company.root):
+        assert "Private" in company.run(f"quorate-coordinator watch add {project} {config}", directory, code=2).stderr
+    company.run("git restore quorate.toml", project)
     company.run(f"quorate-coordinator watch add . {config}", project)
     assert_only_public(company.run(f"quorate-coordinator watch list {config}").stdout)
     coordinator = company.start("coordinator", f"quorate-coordinator run {config}", 8080)

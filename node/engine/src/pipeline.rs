@@ -349,6 +349,11 @@ enum Found<F> {
     Ended(Box<Finding>),
 }
 
+/// Resolves each `..` in the path of an existing file, because the sandbox refuses such a path.
+fn without_parent_steps(path: PathBuf) -> PathBuf {
+    if path.iter().any(|name| name == "..") { path.canonicalize().unwrap_or(path) } else { path }
+}
+
 impl Engine {
     /// Makes an engine: creates its folders, reads the definitions and finds the sandbox.
     pub fn new(config: EngineConfig) -> Result<Self, RebuildError> {
@@ -388,7 +393,7 @@ impl Engine {
             definitions,
             sandbox: Sandbox::detect(&config.sandbox)?,
             limits: config.limits,
-            decoys: config.secrets,
+            decoys: config.secrets.into_iter().map(without_parent_steps).collect(),
         };
         Ok(Self {
             inspector: Inspector::new(context.services())?.with_definitions(context.definitions.clone()),

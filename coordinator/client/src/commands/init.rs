@@ -26,11 +26,11 @@ const WORKFLOW_DIRECTORIES: [&str; 3] = [".forgejo/workflows", ".gitea/workflows
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
-    /// The CI service. Gitea and Forgejo count as `github` [default: detected]
-    #[arg(long, value_enum, value_name = "SERVICE")]
+    /// github (also Gitea and Forgejo), gitlab or none [default: detected]
+    #[arg(long, value_enum, value_name = "SERVICE", hide_possible_values = true)]
     ci: Option<Service>,
-    /// Your copy of Quorate's repository [default: `quorate` beside this project]
-    #[arg(long, value_name = "OWNER/NAME[@COMMIT]")]
+    /// Your copy of Quorate, as OWNER/NAME[@COMMIT] [default: OWNER/quorate]
+    #[arg(long, value_name = "REPO")]
     from: Option<String>,
 }
 

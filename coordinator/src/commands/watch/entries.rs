@@ -58,7 +58,9 @@ pub(super) fn named(words: &[String], mirrors: &[String], with_actions: bool, pu
             }
         }
     }
-    for (reason, names) in left_out {
+    for (reason, mut names) in left_out {
+        let mut seen = BTreeSet::new();
+        names.retain(|name| seen.insert(name.clone()));
         eprintln!("{}", visible(&without_secrets(&format!("left out {}: each {reason}", names.join(", ")))));
     }
     ensure!(!packages.is_empty(), "these files name no public package that nodes can rebuild");

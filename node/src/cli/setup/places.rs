@@ -63,6 +63,9 @@ impl Places {
     pub(super) fn choose(dir: Option<&Path>) -> anyhow::Result<Self> {
         if let Some(dir) = dir {
             let dir = std::path::absolute(dir).context("reading --dir")?;
+            // A path such as `../node` must still work when the current directory is gone.
+            let up = dir.ancestors().find(|above| above.ends_with(".."));
+            let dir = up.and_then(|up| Some(up.canonicalize().ok()?.join(dir.strip_prefix(up).ok()?))).unwrap_or(dir);
             return Ok(Self { data: dir.join("data"), keys: dir.join("operator"), settings: dir, service: None, person: None });
         }
         let is_root = rustix::process::geteuid().is_root();

@@ -114,8 +114,8 @@ async fn the_gitlab_jobs_publish_public_packages_once_and_no_private_name() {
 #[tokio::test(flavor = "multi_thread")]
 async fn nothing_is_published_from_an_internal_registry_that_is_not_declared_public() {
     let team = Team::new("inhouse==1.0\n").await;
-    let (publication, log) = team.pipeline("");
-    assert!(publication.runs().is_empty() && log.contains("may serve private packages"), "{log}");
+    let build = team.gitlab(&team.runner(), "quorate-attest-build", "");
+    assert!(build.code == 3 && build.log.contains("may serve private packages") && build.log.contains("Wrote 0 "), "{}", build.log);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -132,8 +132,8 @@ async fn actions_are_published_on_request_and_only_from_a_mirror_that_is_declare
         command.args(["attest", "build", "--no-debian", "--out=findings.json", "--dir=../data", "--cache-dir=../cache"]);
         command.arg(format!("--git-mirror={}", host.mirror_rule())).args(options).current_dir(team.path("project"));
         let output = command.env("HOME", team.folder.path()).env("QUORATE_GIT_DIRECT", "never").env("QUORATE_OSV", "off").output().unwrap();
-        assert!(output.status.success(), "{output:?}");
         let findings = fs::read_to_string(team.path("project/findings.json")).unwrap();
+        assert_eq!(output.status.code(), Some(if findings.contains("pkg:") { 0 } else { 3 }), "{output:?}");
         assert!(!findings.contains(host.path().to_str().unwrap()), "{findings}");
         findings.contains("pkg:github/acme/plain@v1.0.0")
     };

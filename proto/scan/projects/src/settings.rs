@@ -8,13 +8,27 @@ use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
-use serde::de::DeserializeOwned;
+use serde::Deserialize;
+use serde::de::{DeserializeOwned, IgnoredAny};
 
 pub use company::{Company, GitTable, ProjectState, Registries};
 pub use folder::user_folder;
 
 /// The name of the settings file. The nearest one applies.
 pub const FILE: &str = "quorate.toml";
+
+/// The keys of a project's file. Every reader checks them, because a misspelt `[[private]]` would make its names public.
+#[derive(Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+struct Keys {
+    cooldown: IgnoredAny,
+    signals: IgnoredAny,
+    private: IgnoredAny,
+    git: IgnoredAny,
+    registries: IgnoredAny,
+    trust: IgnoredAny,
+    exclude: IgnoredAny,
+}
 
 /// Returns the path and the text of the settings file that applies, in the working tree or at a git revision.
 pub fn nearest(revision: Option<&str>) -> anyhow::Result<Option<(PathBuf, String)>> {

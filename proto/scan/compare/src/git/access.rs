@@ -72,6 +72,9 @@ impl<'a> Access<'a> {
             Err(failure) if failure.kind == FailureKind::Denied && scope::is_private() => {
                 Ok(Listed::Refused(private_advice(&host.origin, scope::forges().login(&host.origin).await.is_some())))
             }
+            Err(failure) if failure.kind == FailureKind::Denied && scope::forges().is_own(&host.origin) => Ok(Listed::Refused(
+                "it is private or missing: if the package is yours, list it under [[private]] in quorate.toml".to_owned(),
+            )),
             Err(failure) if failure.kind == FailureKind::Denied => Err(Box::pin(self.weigh(&host, failure)).await),
             // A node keeps trying, but a scan has a reviewer who can accept the package.
             Err(failure) => match failure.prohibition().filter(|_| host.is_interactive) {

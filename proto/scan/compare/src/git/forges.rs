@@ -9,6 +9,7 @@ use quorate_registries::interactive;
 use quorate_registries::secret::redacted;
 use url::Url;
 
+use super::address::Forge;
 use super::gh;
 use crate::repository::exchange::Login;
 
@@ -49,6 +50,7 @@ pub struct Forges {
     /// The hosts for which an interactive command may ask the GitHub CLI for a token.
     github_hosts: Vec<ForgeHost>,
     all_public: Vec<ForgeHost>,
+    own: Vec<Forge>,
     public: Vec<PublicRepository>,
     mirror_ends_file: Option<PathBuf>,
 }
@@ -123,6 +125,16 @@ impl Forges {
     pub fn with_all_public(mut self, hosts: &[ForgeHost]) -> Self {
         self.all_public.extend_from_slice(hosts);
         self
+    }
+
+    /// Names the company's own hosts. If one of them denies a repository, that says nothing about the package, which is probably private.
+    #[must_use]
+    pub fn with_own(self, own: Vec<Forge>) -> Self {
+        Self { own, ..self }
+    }
+
+    pub(super) fn is_own(&self, origin: &str) -> bool {
+        self.own.iter().any(|host| host.to_string().starts_with(&format!("{origin}/")))
     }
 
     /// Adds known public repositories. They are probed to tell whether their git host is throttling requests.

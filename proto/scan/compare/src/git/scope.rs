@@ -13,9 +13,11 @@ use quorate_registries::cache::Cache;
 
 use super::fetched::{self, MirrorEnd};
 use super::{Forges, batch};
-use crate::Inspector;
 use crate::notes::{Note, now};
 use crate::repository::Repository;
+
+/// How long a job may reuse the lists of refs that an earlier one has fetched for the same release.
+pub(crate) const LISTING_LIFETIME: Duration = Duration::from_hours(1);
 
 tokio::task_local! {
     static CURRENT: Arc<Scope>;
@@ -131,7 +133,7 @@ pub(super) fn is_private() -> bool {
 fn earlier_scan() -> Option<SystemTime> {
     let seconds = std::env::var("QUORATE_LISTED_SINCE").ok().filter(|_| quorate_registries::interactive::is_enabled())?;
     let began = SystemTime::UNIX_EPOCH.checked_add(Duration::from_secs(seconds.parse().ok()?))?;
-    began.elapsed().is_ok_and(|age| age < Inspector::LISTING_LIFETIME).then_some(began)
+    began.elapsed().is_ok_and(|age| age < LISTING_LIFETIME).then_some(began)
 }
 
 /// Returns when the current job began, or `None` outside a job.

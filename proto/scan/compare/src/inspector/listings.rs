@@ -11,7 +11,7 @@ use quorate_proto::{Digest, Purl};
 
 use super::Inspector;
 use crate::error::InspectError;
-use crate::git::scope::Scope;
+use crate::git::scope::{LISTING_LIFETIME, Scope};
 use crate::recent::Recent;
 
 /// For each release, the start time of an inspection that found the release's tag and did not flag it. Later jobs may reuse the lists of
@@ -20,7 +20,7 @@ static TAG_FOUND: Recent<SystemTime> = Recent::new(1 << 20);
 
 impl Inspector {
     /// How long later jobs for the same release may reuse the lists of refs that an inspection has fetched.
-    pub const LISTING_LIFETIME: Duration = Duration::from_hours(1);
+    pub const LISTING_LIFETIME: Duration = LISTING_LIFETIME;
 
     /// Creates the [`Scope`] for a new job's git requests. The job does not reuse the lists of refs that earlier jobs for the release have
     /// shared.

@@ -10,7 +10,7 @@ use quorate_lockfile::{PrivateScopes, RegistryUrl};
 use quorate_proto::PackageType;
 use serde::Deserialize;
 
-use super::{FILE, nearest, parse, user_folder};
+use super::{FILE, Keys, nearest, parse, user_folder};
 
 /// The variable that names another file in place of the user's own.
 const FILE_VARIABLE: &str = "QUORATE_CONFIG";
@@ -113,7 +113,7 @@ impl Company {
 
     fn of_project(revision: Option<&str>) -> anyhow::Result<Self> {
         let Some((path, text)) = nearest(revision)? else { return Ok(Self::default()) };
-        let company = Self::parse(&text).with_context(|| format!("reading `{}`", path.display()))?;
+        let company = parse::<Keys>(&text).and_then(|_| Self::parse(&text)).with_context(|| format!("reading `{}`", path.display()))?;
         ensure!(
             company.git.tokens.is_empty(),
             "`{}` belongs to the project, so it cannot choose tokens: move `git.tokens` to ~/.config/quorate/{FILE}",

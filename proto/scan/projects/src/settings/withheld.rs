@@ -9,7 +9,7 @@ use anyhow::Context as _;
 use quorate_lockfile::PrivateScopes;
 use serde::Deserialize;
 
-use super::{Company, FILE, ProjectState, nearest_path, parse, read_file};
+use super::{Company, FILE, Keys, ProjectState, nearest_path, parse, read_file};
 
 /// The part of a settings file that counts even if the file does not apply.
 #[derive(Deserialize)]
@@ -35,6 +35,9 @@ pub fn add<'p>(scopes: &mut PrivateScopes, paths: impl IntoIterator<Item = &'p P
                 ));
             }
             // A mistake in a file that does not apply matters only if it may hide a private name.
+            if text.lines().any(|line| line.trim_start().starts_with("packages")) {
+                parse::<Keys>(&text).with_context(|| format!("reading the private packages in `{file}`"))?;
+            }
             if text.contains("private") {
                 let tables: Tables = parse(&text).with_context(|| format!("reading the private packages in `{file}`"))?;
                 scopes.withhold(tables.private, &reason(&file));

@@ -229,6 +229,7 @@ impl SourceOptions {
     /// The settings for git hosts, with the tokens from the environment.
     pub fn forges(&self) -> anyhow::Result<Forges> {
         let forges = Forges::of_environment().with_all_public(&self.git_all_public).with_public(&self.git_public_repository);
+        let forges = forges.with_own(self.stated.get().map(|stated| stated.hosts.clone()).unwrap_or_default());
         forges
             .with_mirror_ends_file(self.git_mirror_ends_file.clone())
             .with_tokens(&self.token_files())
