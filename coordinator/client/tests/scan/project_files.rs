@@ -67,6 +67,14 @@ fn the_manifest_of_a_vendored_package_is_not_the_project_s_own() {
     let damaged = ("vendor/widget/Cargo.lock", "[");
     for (files, passes) in [
         (&[manifest][..], true),
+        (
+            &[
+                ("vendor/z/setup.py", "setup(install_requires=['other'])"),
+                ("requirements.txt", "-r vendor/a.txt\n"),
+                ("vendor/a.txt", "./vendor/z\n"),
+            ],
+            false,
+        ),
         (&[("vendor/z/pyproject.toml", "[project]\ndependencies = ['other']"), ("requirements.txt", "./vendor/z\n")], false),
         (&[manifest, ("vendor/widget/package-lock.json", r#"{"lockfileVersion": 3, "packages": {}}"#)], false),
         (&[manifest, ("package.json", r#"{"workspaces": ["vendor/*"]}"#)], false),

@@ -64,6 +64,9 @@ pub(super) fn named(words: &[String], mirrors: &[String], with_actions: bool, pu
         eprintln!("{}", visible(&without_secrets(&format!("left out {}: each {reason}", names.join(", ")))));
     }
     ensure!(!packages.is_empty(), "these files name no public package that nodes can rebuild");
+    if purpose == Purpose::Add && !registries.urls().is_empty() {
+        eprintln!("warning: your registries may serve private packages, and only [[private]] tells them apart: review the added names");
+    }
     Ok(packages)
 }
 

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use ignore::gitignore::{Gitignore, GitignoreBuilder};
 use quorate_lockfile::project::Open;
 
+use crate::coverage::parse;
 use crate::locks::project_of;
 use crate::names::{Kind, family, kind};
 use crate::search::SearchError;
@@ -62,8 +63,16 @@ fn is_named_by_project(manifest: &Path, package: &Path, found: &BTreeSet<PathBuf
     let [directory, name] = [vendor, package].map(|path| path.file_name().unwrap_or_default().to_string_lossy());
     let is_own =
         |other: &&PathBuf| !other.starts_with(vendor) && (family(other) == family(manifest) || other.ends_with("pnpm-workspace.yaml"));
-    let mut texts = found.iter().filter(is_own).filter_map(|other| quorate_lockfile::decode(&open(other).ok()?));
-    texts.any(|text| [&*name, "*"].iter().any(|name| text.replace('\\', "/").contains(&format!("{directory}/{name}"))))
+    // One vendored package can install the next, so any way into the directory counts. A manifest also names it in a linter's settings.
+    let may_enter = |pattern: &&str| pattern.contains(&*directory) || pattern.trim_start_matches("./").starts_with('*');
+    found.iter().filter(is_own).any(|other| {
+        let bytes = open(other).unwrap_or_default();
+        let text = quorate_lockfile::decode(&bytes).unwrap_or_default().replace('\\', "/");
+        match parse(other, &bytes) {
+            Some(own) => text.contains(&format!("{directory}/{name}")) || own.local_patterns().iter().any(may_enter),
+            None => text.contains(&format!("{directory}/")),
+        }
+    })
 }
 
 /// Compiles the lines of a `.gitignore` file in `directory`.

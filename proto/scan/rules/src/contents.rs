@@ -464,10 +464,10 @@ pub fn words(text: &str) -> impl Iterator<Item = &str> {
     text.split(|c: char| !c.is_alphanumeric() && !"-_.".contains(c)).filter(|word| !word.is_empty())
 }
 
-/// Returns the object IDs that a script in a wheel may have had before the build replaced its first line with `#!python`.
+/// Returns the object IDs that a script in a wheel may have had before the build replaced its interpreter with `python`.
 fn blobs_of_wheel_script(path: &str, content: &[u8]) -> Vec<String> {
-    let Some(code) = content.strip_prefix(b"#!python\n").filter(|_| path.contains(".data/scripts/")) else { return Vec::new() };
+    let Some(code) = content.strip_prefix(b"#!python").filter(|_| path.contains(".data/scripts/")) else { return Vec::new() };
     let originals =
-        ["env python", "env python3", "python", "python3"].map(|program| [format!("#!/usr/bin/{program}\n").as_bytes(), code].concat());
+        ["env python", "env python3", "python", "python3"].map(|program| [format!("#!/usr/bin/{program}").as_bytes(), code].concat());
     originals.iter().flat_map(|original| BlobIds::of(original, Digest::of(original)).all()).collect()
 }

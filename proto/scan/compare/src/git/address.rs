@@ -69,7 +69,10 @@ pub fn repository(url: &str) -> Option<String> {
     match RepositoryUrl::parse(url)? {
         RepositoryUrl::Public(repository) => Some(repository),
         RepositoryUrl::SelfHosted { url, path } => {
-            ADMITTED.read().unwrap_or_else(PoisonError::into_inner).iter().find_map(|forge| forge.address(&url, &path))
+            let mut hosts = Vec::from_iter(ADMITTED.read().unwrap_or_else(PoisonError::into_inner).clone());
+            // An address for SSH does not show the web server's port, so a host that is listed with its port comes first.
+            hosts.sort_by_key(|forge| !is_web(&url) && forge.0.port().is_none());
+            hosts.iter().find_map(|forge| forge.address(&url, &path))
         }
     }
 }
@@ -106,6 +109,8 @@ mod tests {
         for url in ["https://own.example:9/team/n", "https://own.example:8443/other/n", "https://own.example.other.example/team/n"] {
             assert_eq!(repository(url), None, "{url}");
         }
+        "own.example".parse::<Forge>().unwrap().admit();
+        assert_eq!(repository("ssh://git@own.example:22/team/n.git").unwrap(), address);
         "plain.example".parse::<Forge>().unwrap().admit();
         assert_eq!(repository("git://plain.example/n.git").unwrap(), "https://plain.example/n.git");
         assert_eq!(repository("https://plain.example/n"), None);

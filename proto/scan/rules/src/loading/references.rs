@@ -178,7 +178,8 @@ impl<'a> Referrer<'a> {
         let hidden_folder = path.split_once('/').map(|(top, _)| top).filter(|top| top.starts_with('.') && module_name(path).is_some());
         let is_script = matches!(language(self.member), Some(Language::JavaScript(_)));
         // Much code mentions `.json`, but that does not lead into the directory of an editor or another development tool.
-        let may_find_it = !is_for_a_tool(path) || has_word(&self.text, path.split('/').next().unwrap_or_default());
+        let may_find_it =
+            !(is_for_a_tool(path) && path.starts_with('.')) || has_word(&self.text, path.split('/').next().unwrap_or_default());
         has_word(&self.text, file_name(path))
             || (names_kind && !kind.is_empty() && may_find_it)
             || hidden_folder.is_some_and(|top| is_script && self.names_word(top, ""))

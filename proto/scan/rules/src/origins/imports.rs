@@ -70,7 +70,10 @@ impl Evidence<'_> {
         let hidden = match path.rsplit_once('/') {
             Some((module, "index.js" | "index.json" | "index.node" | "package.json")) => format!("{module}.js"),
             Some((module, "__init__.py")) => format!("{module}.py"),
-            _ => path.strip_suffix(".js").map_or_else(|| format!("{path}.js"), |module| format!("{module}/index.js")),
+            _ if let Some(module) = path.strip_suffix(".js") => Some(format!("{module}/index.js"))
+                .filter(|index| self.tree.has_own_path(index))
+                .unwrap_or_else(|| format!("{module}/package.json")),
+            _ => format!("{path}.js"),
         };
         // A `node_modules` directory matters only next to committed code. Bundlers also copy dependencies into their output directory, but
         // no committed code imports them from there.

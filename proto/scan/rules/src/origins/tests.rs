@@ -355,8 +355,11 @@ fn the_one_changed_feature_among_two_thousand_is_found() {
 
 #[test]
 fn a_script_in_a_wheel_matches_its_source_with_another_first_line() {
-    let files =
-        [("a", "#!/usr/bin/env python\nrun()\n"), ("d.data/scripts/a", "#!python\nrun()\n"), ("d.data/scripts/b", "#!python\nother()\n")];
+    let files = [
+        ("a", "#!/usr/bin/env python -u\nrun()\n"),
+        ("d.data/scripts/a", "#!python -u\nrun()\n"),
+        ("d.data/scripts/b", "#!python\nother()\n"),
+    ];
     let members = crate::testing::package(&crate::packaging::pypi::PythonPackaging, "demo.whl", &files).members;
     assert_eq!([1, 2].map(|place| members[place].is_stored_like(&members[0])), [true, false]);
 }
