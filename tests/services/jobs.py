@@ -38,6 +38,10 @@ def replaced_actions(company: Company, project: Path) -> str:
 def check_github(company: Company, project: Path) -> None:
     company.run("actionlint", project)
     company.run("zizmor --offline .github/workflows", project)
+    shallow = company.root / "shallow"
+    company.run(f"git clone -q --depth 1 --branch honest {GITEA}/corp/app {shallow}")
+    company.run(f"{project}/../quorate/deploy/github/base", shallow, GITHUB_EVENT_NAME="schedule", GITHUB_SERVER_URL=GITEA)
+    assert company.run("git rev-list --count HEAD", shallow).stdout == "2\n", "a scheduled job needs the history of its pins"
     options = [
         f"-P ubuntu-24.04=-self-hosted --container-daemon-socket - --github-instance {GIT_HOST} --no-skip-checkout",
         f"--cache-server-addr 127.0.0.1 --artifact-server-addr 127.0.0.1 --env GITHUB_API_URL={GITEA}/api/v1",

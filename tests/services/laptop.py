@@ -3,6 +3,7 @@
 import json
 import re
 import shutil
+import time
 from pathlib import Path
 
 from company import GIT_HOST, Company, write
@@ -60,6 +61,13 @@ def check(company: Company, project: Path) -> None:
         assert INJECTED in company.run(diff, project).stdout, diff
         company.run(f'sh -c "{search}"', project, code=1)
     (project / "affected.txt").unlink()
+
+    # The second scan of a CI job has no token, and reuses the lists of tags that the first one has fetched.
+    again = f"quorate scan --refresh npm:{PRIVATE[0].name}@{HONEST} --cache-dir {company.root}/job-cache"
+    began = str(int(time.time()))
+    company.run(again, project, code=3)
+    for since, label in ((began, "HOLD"), ("", "ERROR")):
+        assert label in company.run(again, project, code=3, QUORATE_CONFIG="/dev/null", QUORATE_LISTED_SINCE=since).stdout
 
     # The cache now has the private repositories, but a package that is not listed as private must not reach them.
     settings = (project / "quorate.toml").read_text()
