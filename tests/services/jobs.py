@@ -52,7 +52,7 @@ def check_github(company: Company, project: Path) -> None:
     for event, branch, is_later, outcome in (
         ("merge_group", "honest", False, "Scan passed"),
         ("merge_group", "hijacked", False, f"{len(PACKAGES)} failed"),
-        ("pull_request", "honest", False, f"{len(PACKAGES)} held"),
+        ("pull_request", "honest", False, f"{len(PACKAGES)} on hold"),
         ("pull_request", "hijacked", True, f"{len(PACKAGES)} failed"),
         ("pull_request", "honest", True, f"{len(PACKAGES)} passed"),
     ):
@@ -73,7 +73,7 @@ def check_gitlab(company: Company, project: Path) -> None:
         f"QUORATE_GIT_TOKENS={GIT_HOST}={company.token}",
     ]
     command = "gitlab-ci-local --force-shell-executor --shell-isolation " + " ".join(f"--variable {pair}" for pair in given)
-    for branch, is_later, outcome in (("honest", False, "held"), ("hijacked", True, "failed"), ("honest", True, "passed")):
+    for branch, is_later, outcome in (("honest", False, "on hold"), ("hijacked", True, "failed"), ("honest", True, "passed")):
         company.run(f"git switch -q {branch}", project)
         log = company.run(command, project, code=0 if outcome == "passed" else 1, **variables(company, is_later=is_later)).stdout
         assert f"{len(PACKAGES)} {outcome}" in log, log
