@@ -202,3 +202,12 @@ fn an_editor_s_settings_pass_unless_code_names_their_directory() {
         assert_eq!(status(&world), expected, "{code}");
     }
 }
+
+#[test]
+fn the_settings_of_a_tool_fail_if_code_may_read_them_by_a_computed_name() {
+    let code = "read(__dirname + '/' + name + '.json');\n";
+    let mut world = pinning(code);
+    let pin = release(&mut world, "1.1.0", code, &[("renovate.json", "{}")], 3);
+    world.pin(&[pin]);
+    assert_eq!(status(&world), "fail");
+}

@@ -145,7 +145,9 @@ impl<'a> Referrer<'a> {
         let folder = parent(&path);
         let top = path.split('/').next().unwrap_or_default();
         let is_named = match loading {
-            Loading::ByName => self.may_import(member) || self.names_module(&path, folder),
+            Loading::ByName => {
+                self.may_import(member) || self.names_module(&path, folder) || (is_for_a_tool(&path) && self.names_file(&path))
+            }
             // Cargo finds these files by itself, if a build script starts it in their directory.
             Loading::ByDirectory if ["build.rs", "cargo.toml", "lib.rs", "main.rs"].contains(&file_name(&path)) => self.enters(top),
             Loading::ByDirectory => self.enters(top) && (self.lists_folders || self.names_module(&path, folder)),
