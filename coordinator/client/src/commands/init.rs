@@ -29,7 +29,7 @@ pub(crate) struct Args {
     /// github (also Gitea and Forgejo), gitlab or none [default: detected]
     #[arg(long, value_enum, value_name = "SERVICE", hide_possible_values = true)]
     ci: Option<Service>,
-    /// Your copy of Quorate, as OWNER/NAME[@COMMIT] [default: OWNER/quorate]
+    /// Your copy of Quorate, as OWNER/NAME@COMMIT [default: OWNER/quorate]
     #[arg(long, value_name = "REPO")]
     from: Option<String>,
 }
