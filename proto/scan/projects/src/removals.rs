@@ -5,8 +5,8 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use quorate_lockfile::decode;
 use quorate_lockfile::project::Open;
+use quorate_lockfile::{Format, decode};
 use quorate_proto::Purl;
 
 use crate::File;
@@ -15,10 +15,8 @@ use crate::earlier::Earlier;
 /// The packages that a lock file has lost.
 pub(crate) struct Removal {
     pub(crate) names: BTreeSet<String>,
-    /// Whether a tool writes the file, and no package was added or upgraded. Only a changed manifest can then explain the removal.
+    /// Whether a tool writes the file, and no package has another version. Only a changed manifest can then explain the removal.
     pub(crate) needs_changed_manifest: bool,
-    /// Whether the file still lists one of them as a dependency of another package.
-    pub(crate) is_still_needed: bool,
     /// The option with which the client refuses an incomplete file.
     pub(crate) strict_option: &'static str,
 }
@@ -26,10 +24,12 @@ pub(crate) struct Removal {
 impl Removal {
     /// Compares `lock` with its earlier state. Returns `None` if it has lost nothing, or if its client would refuse it as incomplete.
     pub(crate) fn of(lock: &File, folder: &Earlier) -> Option<Self> {
-        let is_of_cargo = lock.path.ends_with("Cargo.lock");
-        if !is_of_cargo && lock.path.extension()? != "txt" {
-            return None;
-        }
+        let earlier = decode(&folder.open(&lock.path).ok()?)?;
+        let is_of_cargo = match Format::of(&lock.path.to_string_lossy(), &earlier) {
+            Format::CargoLock => true,
+            Format::Requirements if lock.path.extension()? != "in" => false,
+            _ => return None,
+        };
         let entries = |open: Open<'_>| Some(lock.items_from(open).ok()?.into_iter().map(|item| item.entry).collect::<Vec<_>>());
         let now = entries(&|path: &Path| lock.open(path))?;
         let then = entries(&|path: &Path| folder.open(path))?;
@@ -43,13 +43,13 @@ impl Removal {
             |package: &Purl, marker| [&None, marker].into_iter().any(|marker| kept.contains(&(package.without_version(), marker)));
         let removed = then.iter().filter(|entry| entry.purl.as_ref().is_some_and(|package| !is_kept(package, &entry.marker)));
         let names: BTreeSet<_> = removed.filter_map(|entry| entry.name.clone()).collect();
-        let releases: BTreeSet<_> = then.iter().map(|entry| &entry.purl).collect();
-        let is_generated = is_of_cargo || decode(&folder.open(&lock.path).ok()?)?.contains("# via");
-        let text = decode(&lock.open(&lock.path).ok()?)?;
+        let releases: BTreeSet<_> = now.iter().filter_map(|entry| entry.purl.as_ref()).collect();
+        let packages: BTreeSet<_> = releases.iter().map(|release| release.without_version()).collect();
+        let is_upgraded = |release: &Purl| !releases.contains(release) && packages.contains(&release.without_version());
+        let is_generated = is_of_cargo || earlier.contains("# via");
         (!names.is_empty()).then(|| Self {
-            is_still_needed: is_of_cargo && names.iter().any(|name| text.contains(&format!("\n \"{name}\","))),
             names,
-            needs_changed_manifest: is_generated && now.iter().all(|entry| releases.contains(&entry.purl)),
+            needs_changed_manifest: is_generated && !then.iter().filter_map(|entry| entry.purl.as_ref()).any(is_upgraded),
             strict_option: if is_of_cargo { "--locked" } else { "--no-deps" },
         })
     }

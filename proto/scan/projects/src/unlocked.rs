@@ -151,12 +151,12 @@ fn changed_files<'f>(folder: &Earlier, now: &'f Found, then: &'f Found) -> BTree
 fn of_removals(folder: &Earlier, now: &Found, changed: &BTreeSet<&Path>, notes: &mut BTreeSet<String>) -> Vec<Item> {
     let mut items = Vec::new();
     for lock in now.files.iter().filter(|file| changed.contains(file.path.as_path())) {
-        let Some(Removal { names, needs_changed_manifest, is_still_needed, strict_option }) = Removal::of(lock, folder) else { continue };
+        let Some(Removal { names, needs_changed_manifest, strict_option }) = Removal::of(lock, folder) else { continue };
         let input = lock.path.with_extension("in");
         let manifests = changed.iter().copied().filter(|other| *other != lock.path && family(other) == family(&lock.path));
         let has_changed_manifest = manifests.chain([input.as_path()]).any(|manifest| may_need_less(manifest, lock, folder));
         let names = listed(&names);
-        if is_still_needed || (needs_changed_manifest && !has_changed_manifest) {
+        if needs_changed_manifest && !has_changed_manifest {
             items.push(for_review(lock, format!("it drops the pin of {names} for no visible reason, so a client may install any version")));
         } else {
             let file = lock.path.display();

@@ -1,13 +1,13 @@
 //! Finds the dependencies of locked packages that their lock file does not answer. Implements `docs/spec/cli.md`, section "Changed files".
 //!
-//! Unless the installation is frozen, npm, pnpm, Yarn and Bun complete such a file with the newest matching release.
+//! Unless the installation is frozen, npm, pnpm, Yarn, Bun and cargo complete such a file with the newest matching release.
 
 use std::collections::BTreeSet;
 
 use serde_json::Value;
 
 use super::{is_in_range, is_local, split};
-use crate::syntax::{check_depth, from_json, from_yaml, members};
+use crate::syntax::{check_depth, from_json, from_toml, from_yaml, members};
 
 /// A dependency of a locked package.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -21,7 +21,7 @@ pub struct Request {
 
 /// Returns whether [`unanswered`] reads files of this name. The reader of Yarn 1 finds its own unanswered requests.
 pub fn is_searched(file_name: &str) -> bool {
-    ["package-lock.json", "npm-shrinkwrap.json", "pnpm-lock.yaml", "yarn.lock", "bun.lock"].contains(&file_name)
+    ["package-lock.json", "npm-shrinkwrap.json", "pnpm-lock.yaml", "yarn.lock", "bun.lock", "Cargo.lock"].contains(&file_name)
 }
 
 /// Returns the requests for which a lock file has no matching entry. A file that cannot be parsed has none.
@@ -31,6 +31,7 @@ pub fn unanswered(file_name: &str, text: &str) -> BTreeSet<Request> {
         "pnpm-lock.yaml" => documents().iter().flat_map(of_pnpm).collect(),
         "bun.lock" => documents().iter().flat_map(of_bun).collect(),
         "yarn.lock" if text.contains("__metadata") => documents().iter().flat_map(of_yarn).collect(),
+        "Cargo.lock" => of_cargo(&from_toml(text).unwrap_or_default()),
         "yarn.lock" => BTreeSet::new(),
         _ => of_npm(&npm_document(text)),
     }
@@ -94,6 +95,19 @@ fn of_bun(lock: &Value) -> Vec<Request> {
         }
     }
     found
+}
+
+/// Cargo writes a dependency as `NAME`, and adds the version and the source only if the name is ambiguous.
+fn of_cargo(lock: &Value) -> BTreeSet<Request> {
+    let packages = lock["package"].as_array().map(Vec::as_slice).unwrap_or_default();
+    let releases = packages.iter().filter_map(|package| package["name"].as_str().zip(package["version"].as_str()));
+    let answers: BTreeSet<_> = releases.flat_map(|(name, version)| [(name, version), (name, "")]).collect();
+    let unanswered = |dependency: &Value| {
+        let mut words = dependency.as_str()?.split(' ');
+        let (name, version) = (words.next()?, words.next().unwrap_or_default());
+        (!answers.contains(&(name, version))).then(|| Request { name: name.to_owned(), range: version.to_owned(), is_peer: false })
+    };
+    packages.iter().filter_map(|package| package["dependencies"].as_array()).flatten().filter_map(unanswered).collect()
 }
 
 fn of_yarn(lock: &Value) -> Vec<Request> {

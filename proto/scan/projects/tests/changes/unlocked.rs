@@ -452,11 +452,14 @@ fn an_upgrade_does_not_stop_for_an_example_that_its_lock_file_never_covered() {
 fn removing_a_package_that_another_one_may_need_counts() {
     let bun = r#"{"lockfileVersion": 1, "packages": {"lib": ["lib@1.0.0", "", {"dependencies": {"core": "^1"}}, ""], CORE}}"#;
     let of_cargo = |name| format!("[[package]]\nname = '{name}'\nversion = '1.0.0'\nsource = 'sparse+https://registry.example/'\n");
+    let two_versions = format!("version = 3\n{}dependencies = ['core 2.0.0']\n{}CORE", of_cargo("lib"), of_cargo("core"));
     let hashed = format!("lib==1.0 --hash=sha256:{}\nCORE", "0".repeat(64));
     for (path, form, core, counts) in [
         ("bun.lock", bun, r#""lib/core": ["core@1.0.0", "", {}, ""]"#, true),
         ("Cargo.lock", &format!("version = 3\n{}CORE", of_cargo("lib")), &of_cargo("core"), true),
         ("requirements.txt", "lib==1.0\nCORE", "core==1.0\n    # via lib\n", true),
+        ("Cargo.lock", &two_versions, &of_cargo("core").replace("1.0.0", "2.0.0"), true),
+        ("requirements.lock", "lib==1.0\nCORE", "core==1.0\n    # via lib\n", true),
         ("requirements.txt", "lib==1.0\nCORE", "core==1.0\n", false),
         ("requirements.txt", &hashed, "core==1.0\n    # via lib\n", false),
     ] {
@@ -477,4 +480,13 @@ fn a_marker_removes_a_pin_too_and_a_comment_in_the_manifest_explains_nothing() {
     let repository = Repository::with(&[("requirements.in", "lib\n"), ("requirements.txt", "lib==1.0\ncore==1.0\n  # via lib\n")]);
     repository.write(&[("requirements.in", "lib # ours\n"), ("requirements.txt", "lib==1.0\ncore==1.0 ; python_version < '3'\n")]);
     assert!(repository.changes("").project.items.iter().any(|item| item.entry.reviewable_digest().is_some()));
+}
+
+#[test]
+fn an_upgrade_can_explain_a_removal_and_an_added_package_cannot() {
+    for (now, counts) in [("lib==2.0\n", false), ("lib==1.0\nother==1.0\n", true)] {
+        let repository = Repository::with(&[("requirements.txt", "lib==1.0\ncore==1.0\n  # via lib\n")]);
+        repository.write(&[("requirements.txt", now)]);
+        assert_eq!(repository.changes("").project.items.iter().any(|item| item.entry.reviewable_digest().is_some()), counts, "{now}");
+    }
 }
