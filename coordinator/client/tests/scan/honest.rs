@@ -167,8 +167,13 @@ fn a_release_is_compared_with_earlier_ones_that_do_not_name_its_repository() {
 
 #[test]
 fn an_edited_file_that_nothing_names_passes_only_if_it_configures_a_development_tool() {
-    for (path, expected) in [(".travis.yml", "pass"), ("tsconfig.build.json", "pass"), ("tsconfig.json", "fail"), ("wallets.json", "fail")]
-    {
+    for (path, expected) in [
+        (".travis.yml", "pass"),
+        ("tsconfig.build.json", "pass"),
+        ("tsconfig.json", "fail"),
+        ("tsconfig.base.json", "fail"),
+        ("wallets.json", "fail"),
+    ] {
         let mut world = World::new(Lock::Npm);
         committed(&world.path("forge/bravo"), &[(path, "[1]")], 702);
         let base = release(&mut world, "1.0.0", CODE, &[(path, "[1]")], 700);

@@ -248,9 +248,9 @@ pub(crate) fn is_of_developers(path: &str) -> bool {
 
 /// Returns whether a file has settings for a development tool. Any other data may be what a package's users import.
 pub(crate) fn is_for_a_tool(path: &str) -> bool {
-    let is_named_so = ["biome.", "codecov.", "lerna.", "renovate.", "tsconfig.", "typedoc."].iter().any(|start| path.starts_with(start));
-    // Some runtimes obey the `tsconfig.json` of a dependency.
-    is_settings(path) && (is_of_developers(path) || (is_named_so && path != "tsconfig.json" && !path.contains('/')))
+    // Any other `tsconfig` file can decide what runs, because some runtimes obey that of a dependency, and users may extend it.
+    let names = ["biome.", "codecov.", "lerna.", "renovate.", "tsconfig.build.", "tsconfig.eslint.", "tsconfig.test.", "typedoc."];
+    is_settings(path) && (is_of_developers(path) || (names.iter().any(|start| path.starts_with(start)) && !path.contains('/')))
 }
 
 /// If `path` is the `.pth` file that setuptools writes for a namespace package, returns the part before the Python version.

@@ -9,7 +9,7 @@ use quorate_proto::result::canonical_tool_name;
 
 use super::Evidence;
 use crate::contents::PackageFile;
-use crate::contents::file_kinds::{extension, installed_path, module_name};
+use crate::contents::file_kinds::{extension, file_name, installed_path, module_name};
 use crate::releases::baseline::Baseline;
 
 impl Evidence<'_> {
@@ -67,29 +67,33 @@ impl Evidence<'_> {
         let Some(nearest) = self.alike().next().filter(|_| self.rebuilt.is_none()) else { return false };
         let is_new = !nearest.has_path(member);
         let path = member.path.as_str();
-        let hidden = match path.rsplit_once('/') {
-            Some((module, "index.js" | "index.json" | "index.node" | "package.json")) => format!("{module}.js"),
-            Some((module, "__init__.py")) => format!("{module}.py"),
-            _ if let Some(module) = path.strip_suffix(".js") => Some(format!("{module}/index.js"))
-                .filter(|index| self.tree.has_own_path(index))
-                .unwrap_or_else(|| format!("{module}/package.json")),
-            _ => format!("{path}.js"),
+        let rivals = match path.rsplit_once('/') {
+            Some((module, "index.js" | "index.json" | "index.node" | "package.json")) => vec![format!("{module}.js")],
+            Some((module, "__init__.py")) => vec![format!("{module}.py")],
+            _ if let Some(module) = path.strip_suffix(".js") => {
+                ["/index.js", ".json", "/package.json"].map(|ending| format!("{module}{ending}")).into()
+            }
+            _ => vec![format!("{path}.js")],
+        };
+        let has_source = |folder: &str| {
+            let is_there = |other: &&PackageFile| other.path.strip_prefix(folder).is_some_and(|rest| rest.starts_with('/'));
+            let mut files = self.published.members.iter().filter(is_there).filter(|other| file_name(&other.path) != "package.json");
+            files.any(|other| other.is_code() && self.tree.has_in_place(other))
+        };
+        // A directory with nothing but a manifest only points to another module.
+        let is_module = |rival: &&String| self.tree.has_own_path(rival) && rival.strip_suffix("/package.json").is_none_or(has_source);
+        // Either file can be the new one.
+        let is_newly_hidden = |rival: &String| {
+            if nearest.paths().any(|known| known == rival) {
+                is_new
+            } else {
+                !is_new && self.published.members.iter().any(|other| other.path == *rival)
+            }
         };
         // A `node_modules` directory matters only next to committed code. Bundlers also copy dependencies into their output directory, but
         // no committed code imports them from there.
-        let is_beside_source = |(folder, _): (&str, &str)| {
-            let is_there = |other: &&PackageFile| other.path.strip_prefix(folder).is_some_and(|rest| rest.starts_with('/'));
-            self.published.members.iter().filter(is_there).any(|other| other.is_code() && self.tree.has_in_place(other))
-        };
-        // Either file can be the new one.
-        let hides_a_module = self.tree.has_own_path(&hidden)
-            && if nearest.paths().any(|known| known == hidden) {
-                is_new
-            } else {
-                !is_new && self.published.members.iter().any(|other| other.path == hidden)
-            };
-        hides_a_module
-            || (is_new && (path.split_once("/node_modules/").is_some_and(is_beside_source) || self.overwrites_a_dependency(member)))
+        let hides_a_dependency = || path.split_once("/node_modules/").is_some_and(|(folder, _)| has_source(folder));
+        rivals.iter().filter(is_module).any(is_newly_hidden) || (is_new && (hides_a_dependency() || self.overwrites_a_dependency(member)))
     }
 
     /// Returns whether `member` is empty or copied from elsewhere in the commit, and would overwrite a dependency's module.

@@ -214,6 +214,19 @@ fn a_name_in_the_manifest_excuses_no_file_that_takes_over_an_import() {
 }
 
 #[test]
+fn a_generated_file_is_no_longer_expected_once_it_hides_a_committed_module() {
+    let index = ("index.js", "module.exports = require('./codes');\n");
+    let previous = Release::npm("1.0.0", "", &[index], &[("codes.js", "exports.a = 1;\n")]);
+    for (committed, expected) in [
+        (&[index, ("codes.json", "[1]")][..], Finding::NewCode),
+        (&[index, ("codes/package.json", r#"{"main": "own.js"}"#), ("codes/own.js", "exports.a = 2;\n")], Finding::NewCode),
+        (&[index, ("codes/package.json", r#"{"main": "../codes.js"}"#)], Finding::MaybeGenerated),
+    ] {
+        assert_eq!(Release::npm("1.1.0", "", committed, &[("codes.js", PAYLOAD)]).after(&previous), expected, "{committed:?}");
+    }
+}
+
+#[test]
 fn a_line_that_is_added_to_a_committed_file_is_new_code() {
     let committed = [("demo/core.py", "x = 1\n")];
     let previous = Release::wheel("1.0", "", &committed, &[]);
