@@ -8,23 +8,25 @@
 //! | `NAME/-/FILE.tgz` | the tarball |
 //! | `-/npm/v1/security/…` | what the registry knows about weaknesses, for `npm audit` |
 
+mod audit;
 mod document;
 
 use std::sync::Arc;
 
 use axum::body::Bytes;
 use axum::extract::{DefaultBodyLimit, Path, RawQuery, State};
-use axum::http::{HeaderMap, header};
+use axum::http::{HeaderMap, HeaderValue, header};
 use axum::response::{IntoResponse as _, Response};
 use axum::routing::{get, post};
 use axum::{Json, Router};
-use quorate_proto::{FileName, Purl};
+use quorate_proto::{FileName, PackageType, Purl};
 use quorate_registries::RegistryError;
 use quorate_registries::address::below;
 use quorate_registries::cache::Currency;
 use quorate_registries::npm::PackageName;
 use quorate_registries::npm::packument::{Entry, Packument};
 use quorate_registries::npm::registry::Registry;
+use quorate_registries::private::is_declared;
 use tokio::task::spawn_blocking;
 use url::Url;
 
@@ -33,7 +35,7 @@ use crate::files::Origin;
 use crate::gate::{Asked, Gate};
 use crate::held::{self, Pinned};
 use crate::index::answer;
-use crate::refusal::{failed, missing, unavailable};
+use crate::refusal::{failed, missing, refused, unavailable};
 use document::Part;
 
 /// The shorter form of a document, which is enough for an installation.
@@ -45,8 +47,6 @@ const SECURITY: &str = "-/npm/v1/security/";
 /// What clients read at a registry besides packages. `-/whoami` would tell the gate's own login.
 const PAGES: [&str; 3] = ["-/ping", "-/v1/search", "-/npm/v1/keys"];
 const ATTESTATIONS: &str = "-/npm/v1/attestations/";
-/// Longest question about weaknesses: it names every package of a project.
-const QUESTION_BYTES_MAX: usize = 16 << 20;
 const ANSWER_BYTES_MAX: u64 = 64 << 20;
 
 #[derive(Clone)]
@@ -58,18 +58,22 @@ struct Npm {
 /// The routes below the address of the gate's npm registry.
 pub(crate) fn routes(gate: Arc<Gate>, registry: Url) -> Router {
     let registry = Registry::new(gate.http.clone(), registry);
-    let security = post(audit).layer(DefaultBodyLimit::max(QUESTION_BYTES_MAX));
+    let security = post(audit).layer(DefaultBodyLimit::max(audit::REQUEST_BYTES_MAX));
     let routes = Router::new().route(held::PATH, post(held));
     routes.route(&format!("/{SECURITY}{{*path}}"), security).route("/{*path}", get(package)).with_state(Npm { gate, registry })
 }
 
-/// Passes a question of `npm audit` on to the registry that the gate stands for.
-async fn audit(State(npm): State<Npm>, Path(path): Path<String>, headers: HeaderMap, question: Bytes) -> Response {
+/// Passes a question of `npm audit` on to the registry that the gate stands for, without the private packages.
+async fn audit(State(npm): State<Npm>, Path(path): Path<String>, question: Bytes) -> Response {
     let url = below(npm.registry.base(), &format!("{SECURITY}{path}")).filter(|_| QUESTIONS.contains(&&*path));
     let Some(url) = url else { return missing("the gate passes on no such question") };
-    let kept =
-        [header::CONTENT_TYPE, header::CONTENT_ENCODING].into_iter().filter_map(|name| Some((name.clone(), headers.get(&name)?.clone())));
-    match npm.gate.http.ask(&url, kept.collect(), question, ANSWER_BYTES_MAX).await {
+    let public = spawn_blocking(move || audit::without_private(&question, |name| is_declared(PackageType::Npm, name)));
+    let question = match public.await.expect("reading does not panic") {
+        Ok(question) => question,
+        Err(reason) => return refused(reason),
+    };
+    let headers = HeaderMap::from_iter([(header::CONTENT_TYPE, HeaderValue::from_static("application/json"))]);
+    match npm.gate.http.ask(&url, headers, Bytes::from(question), ANSWER_BYTES_MAX).await {
         Ok((status, _)) if status.is_redirection() => failed("the registry leads this question to another address"),
         Ok((status, answer)) => (status, [(header::CONTENT_TYPE, "application/json")], answer).into_response(),
         Err(error) => unavailable(&error),
@@ -82,7 +86,9 @@ async fn held(State(npm): State<Npm>, Json(asked): Json<Vec<Pinned>>) -> Json<Ve
 }
 
 async fn package(State(npm): State<Npm>, Path(path): Path<String>, RawQuery(query): RawQuery, asked: Asked) -> Response {
-    if let Some(mut url) = below(npm.registry.base(), &path).filter(|_| PAGES.contains(&&*path) || path.starts_with(ATTESTATIONS)) {
+    let attested = path.strip_prefix(ATTESTATIONS).and_then(|release| audit::name_in(release).parse::<PackageName>().ok());
+    let registry = attested.map_or_else(|| npm.registry.clone(), |name| npm.registry.for_name(&name));
+    if let Some(mut url) = below(registry.base(), &path).filter(|_| PAGES.contains(&&*path) || path.starts_with(ATTESTATIONS)) {
         url.set_query(query.as_deref());
         return npm.gate.through(&url).await;
     }

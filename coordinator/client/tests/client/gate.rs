@@ -142,3 +142,27 @@ fn a_named_index_leaves_the_private_ones() {
     let private: serde_json::Value = serde_json::from_slice(&private).expect("JSON");
     assert_eq!(private["pypi-extra"], json!(["https://own.example/simple/"]));
 }
+
+#[test]
+fn a_private_name_is_requested_only_from_its_own_registry() {
+    let line = json!({ "name": "corp-lib", "vers": "1.0.0", "deps": [], "cksum": "0".repeat(64), "features": {}, "yanked": false });
+    let pages = [
+        "/npm/-/npm/v1/attestations/@corp/lib@1.0.0",
+        "/cargo/co/rp/corp-lib",
+        "/go/git.example/corp/lib/@v/v1.0.0.mod",
+        "/maven/example/corp/lib/maven-metadata.xml",
+    ];
+    let own = serve(pages.map(|page| (page.to_owned(), Reply::Bytes(line.to_string().into_bytes()))).into());
+    let public = registry();
+    let scopes = [("npm", "@corp"), ("cargo", "corp-*"), ("go", "git.example/corp"), ("maven", "example.corp")];
+    let proxies = scopes.map(|(kind, _)| format!("registries.{kind} = '{public}/{kind}/'\n"));
+    let tables = scopes.map(|(kind, scope)| format!("[[private]]\npackages = ['{kind}:{scope}']\nregistry = '{own}/{kind}/'\n"));
+    let world = World::new();
+    world.file("quorate.toml", (proxies.concat() + &tables.concat()).as_bytes());
+    let gate = Gate::of(&world, &public, &["--server", &public]);
+    for page in pages {
+        let (status, content) = gate.get(page);
+        assert!(status.contains(" 200 ") && String::from_utf8_lossy(&content).contains("corp-lib"), "{page}: {status}");
+    }
+    assert!(gate.get("/go/sumdb/sums.example/lookup/git.example/corp/lib@v1.0.0").0.contains("GONOSUMDB"));
+}
