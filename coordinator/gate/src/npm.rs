@@ -90,6 +90,9 @@ async fn package(State(npm): State<Npm>, Path(path): Path<String>, RawQuery(quer
     let registry = attested.map_or_else(|| npm.registry.clone(), |name| npm.registry.for_name(&name));
     if let Some(mut url) = below(registry.base(), &path).filter(|_| PAGES.contains(&&*path) || path.starts_with(ATTESTATIONS)) {
         url.set_query(query.as_deref());
+        if url.query_pairs().any(|(_, text)| audit::names_any(&text, |name| is_declared(PackageType::Npm, name))) {
+            return refused("this search names a private package: ask its own registry, with --registry");
+        }
         return npm.gate.through(&url).await;
     }
     let tagged = path.strip_prefix("-/package/").and_then(|rest| rest.strip_suffix("/dist-tags"));

@@ -8,7 +8,7 @@ use std::io::Write as _;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, ensure};
-use quorate_projects::settings::FILE;
+use quorate_projects::settings::{Company, FILE, ProjectState};
 use quorate_report::text::visible;
 
 use crate::output::answer::Answer;
@@ -43,7 +43,8 @@ enum Service {
 
 pub(crate) fn run(args: &Args) -> anyhow::Result<Answer> {
     let top = Path::new(".").join(git(&["rev-parse", "--show-cdup"]).unwrap_or_default());
-    let origin = Origin::of_checkout();
+    let origin = Origin::of_checkout(&Company::read(ProjectState::WorkingTree)?.git.hosts);
+    let has_assumed_port = origin.as_ref().is_some_and(Origin::has_assumed_port);
     let mut screen = String::from("Found these dependency files:\n");
     for file in quorate_projects::Search::new(std::slice::from_ref(&top), &[]).find()? {
         writeln!(screen, "  {}", visible(&file.path.strip_prefix(&top).unwrap_or(&file.path).to_string_lossy()))?;
@@ -71,6 +72,9 @@ pub(crate) fn run(args: &Args) -> anyhow::Result<Answer> {
         text.lines().try_for_each(|line| writeln!(screen, "{}", format!("    {line}").trim_end()))?;
     }
     writeln!(screen, "\nNext steps:\n  - If you have private packages or a registry proxy, list them in {FILE}.")?;
+    if has_assumed_port {
+        writeln!(screen, "  - If your git host does not serve HTTPS on port 443, add its port in the new files.")?;
+    }
     writeln!(screen, "  - Run `quorate scan`, and commit the new files.")?;
     match workflow {
         Some(path) if path.starts_with(".gitlab") => {

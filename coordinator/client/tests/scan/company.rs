@@ -96,3 +96,14 @@ fn the_action_that_runs_the_scan_is_skipped_only_at_its_own_commit() {
         assert_eq!(run(world.command(QUORATE).arg("scan").args(world.locations()).env("QUORATE_RUNNING_ACTION", running)).0, Some(code));
     }
 }
+
+#[test]
+fn init_takes_the_port_of_an_ssh_remote_from_the_settings_or_says_that_it_assumes_one() {
+    for (own, host) in [("", "git.example"), ("git.hosts = ['git.example:3000']", "git.example:3000")] {
+        let (world, _) = World::upgraded(Lock::Npm);
+        world.write(OWN_FILE, own);
+        git(&world, "remote add origin git@git.example:team/app.git");
+        let (_, screen, notes) = quorate(&world, &["init", "--ci=none"]);
+        assert!(screen.contains(&format!("hosts = [\"{host}\"]")) && screen.contains("add its port") == own.is_empty(), "{screen}{notes}");
+    }
+}

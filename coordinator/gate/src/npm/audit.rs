@@ -21,10 +21,15 @@ pub(super) fn without_private(request: &[u8], is_private: impl Fn(&str) -> bool)
     let mut packages: Map<String, Value> = parsed.map_err(|_| "an audit request must be a JSON object of at most 16 MiB")?;
     packages.retain(|name, _| !is_private(name));
     let text = Value::Object(packages).to_string();
-    if text.split(['"', ':']).map(name_in).any(is_private) {
+    if names_any(&text, is_private) {
         return Err("this audit would send the names of private packages to a public registry: use `npm audit` of npm 7 or later");
     }
     Ok(text)
+}
+
+/// Returns whether JSON or the words of a search contain a private name.
+pub(super) fn names_any(text: &str, is_private: impl Fn(&str) -> bool) -> bool {
+    text.split(['"', ':', ' ', ',']).map(name_in).any(is_private)
 }
 
 /// Returns the name in `NAME@VERSION`, or in `NAME` alone.

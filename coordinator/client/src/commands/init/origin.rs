@@ -18,14 +18,21 @@ pub(super) struct Origin {
 }
 
 impl Origin {
-    pub(super) fn of_checkout() -> Option<Self> {
+    /// `hosts` are the company's git hosts, if any are stated already.
+    pub(super) fn of_checkout(hosts: &[String]) -> Option<Self> {
         let remote = git(&["config", "remote.origin.url"])?;
         let url = if remote.contains("://") { remote.clone() } else { format!("ssh://{}", remote.replacen(':', "/", 1)) };
         let url = Url::parse(&url).ok().filter(|_| remote.contains(':'))?;
         // The port of SSH says nothing about that of the web server.
-        let server =
-            if url.scheme().starts_with("http") { url.origin().ascii_serialization() } else { format!("https://{}", url.host_str()?) };
+        let mut known = hosts.iter().filter_map(|host| Url::parse(&format!("https://{}", host.trim_start_matches("https://"))).ok());
+        let web = if url.scheme().starts_with("http") { Some(url.clone()) } else { known.find(|known| known.host_str() == url.host_str()) };
+        let server = web.map_or(format!("https://{}", url.host_str()?), |web| web.origin().ascii_serialization());
         Some(Self { server, path: url.path().trim_matches('/').trim_end_matches(".git").to_owned(), remote })
+    }
+
+    /// Returns whether the web server is only assumed to use port 443.
+    pub(super) fn has_assumed_port(&self) -> bool {
+        self.is_self_hosted() && !self.remote.starts_with("http") && self.server.matches(':').count() == 1
     }
 
     pub(super) fn is_self_hosted(&self) -> bool {
@@ -41,9 +48,8 @@ impl Origin {
         ensure!(repository.contains('/') && repository.split('/').all(is_name), "pass --from as OWNER/NAME or OWNER/NAME@COMMIT");
         let commit = commit.map(str::to_owned).or_else(|| self.newest_commit(repository)).with_context(|| {
             format!(
-                "the workflow needs a copy of Quorate's repository, and {}/{repository} could not be read: push a copy there, \
-                 name yours with `--from OWNER/NAME@COMMIT`, or pass `--ci none`",
-                self.server
+                "the workflow needs a copy of Quorate's repository, and {repository} could not be read on the host of `origin`: push a copy there, \
+                 name yours with `--from OWNER/NAME@COMMIT`, or pass `--ci none`"
             )
         })?;
         let is_hash = [40, 64].contains(&commit.len()) && commit.bytes().all(|byte| byte.is_ascii_hexdigit());

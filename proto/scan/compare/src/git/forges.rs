@@ -199,7 +199,9 @@ fn listed_tokens() -> Result<Vec<(ForgeHost, Login)>, ForgesError> {
 /// Says why a host may have denied the repository of a private package, and what to do.
 pub(super) fn private_advice(origin: &str, has_token: bool) -> String {
     match origin.strip_prefix("https://") {
-        Some(host) if has_token => format!("your token for {host} cannot read it: check that the token is valid and has access"),
+        Some(host) if has_token => format!(
+            "your token for {host} cannot read it: check that the token is valid and has access, and that the release names its real repository"
+        ),
         Some(host) => format!("it needs a token: set {TOKENS_VARIABLE}={host}=TOKEN"),
         None => "it needs a token, and tokens are sent only over HTTPS".to_owned(),
     }
