@@ -5,6 +5,7 @@
 
 use std::collections::BTreeSet;
 
+use quorate_proto::Purl;
 use quorate_proto::track_record::DepartureKind;
 
 use super::findings::{CheckedFile, Findings, is_against};
@@ -17,10 +18,12 @@ pub(super) fn mark(findings: &mut Findings) {
         has_history && file.signals().iter().all(|signal| signal.kind.is_weak()) && !is_against(&file.conclusion)
     };
     let established: BTreeSet<_> =
-        findings.values().flat_map(|release| &release.files).filter(is_established).filter_map(repository_of).collect();
+        findings.values().flat_map(|release| &release.files).filter(is_established).filter_map(origin_of).collect();
+    let has_sibling =
+        |(repository, package): (String, Purl)| established.iter().any(|(other, sibling)| *other == repository && *sibling != package);
     for file in findings.values_mut().flat_map(|release| &mut release.files) {
         let is_plain = file.code.as_ref().is_some_and(|code| code.is_plain_first_release);
-        if is_plain && file.proof().is_ok() && repository_of(file).is_some_and(|repository| established.contains(&repository)) {
+        if is_plain && file.proof().is_ok() && origin_of(file).is_some_and(has_sibling) {
             let record = file.evidence.as_mut().and_then(|evidence| evidence.account.as_mut()?.track_record.as_mut());
             for signal in
                 record.into_iter().flat_map(|record| &mut record.departures).filter(|signal| signal.kind == DepartureKind::FirstRelease)
@@ -31,8 +34,8 @@ pub(super) fn mark(findings: &mut Findings) {
     }
 }
 
-/// Returns the repository of a file's commit.
-fn repository_of(file: &CheckedFile) -> Option<String> {
+/// Returns the repository of a file's commit, and the file's package.
+fn origin_of(file: &CheckedFile) -> Option<(String, Purl)> {
     let source = file.evidence.as_ref()?.source.as_ref()?;
-    source.commit.as_ref().map(|_| source.uri.to_lowercase())
+    source.commit.as_ref().map(|_| (source.uri.to_lowercase(), file.conclusion.artifact.slot.package.without_version()))
 }
