@@ -73,7 +73,7 @@ enum Command {
     Workers(workers::Args),
     /// Add a release to a node's queue; the node may be stopped
     Enqueue(enqueue::Args),
-    /// List the jobs of a node in the order in which they will run, with their failed attempts
+    /// List the jobs of a node by who wants them and by age, with their failed attempts
     Queue(queue::Args),
     /// Check build definitions, which override the build settings that the node infers
     #[command(subcommand)]

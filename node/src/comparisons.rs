@@ -16,10 +16,11 @@ use quorate_durable as durable;
 use quorate_proto::format::Format;
 use quorate_proto::source_comparison::ComparisonFindings;
 use quorate_proto::verified::FeedItem;
-use quorate_proto::{ArtifactId, Digest};
+use quorate_proto::{ArtifactId, Digest, Timestamp};
+use quorate_schedule::BuildNeed;
 use serde::{Deserialize, Serialize};
 
-use crate::queue::{JobId, Ranking};
+use crate::queue::JobId;
 use crate::stored::StoredError;
 
 const SEGMENT: Format = Format { name: "quorate-comparisons", version: 1 };
@@ -73,6 +74,15 @@ pub(crate) struct Record {
     pub(crate) envelope: String,
 }
 
+/// What the scheduler needs to know about a comparison after a restart.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Ranking {
+    pub(crate) job: JobId,
+    /// The job's turn in which it was compared.
+    pub(crate) turn: Timestamp,
+    pub(crate) need: BuildNeed,
+}
+
 /// A place in the journal.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Cursor {
@@ -89,8 +99,8 @@ pub(crate) struct Batch {
 }
 
 impl Limits {
-    /// About 30,000 attestations are kept, and the coordinator may be away for two days of a large registry's releases.
-    pub(crate) const DEFAULT: Self = Self { segment: 768 << 10, kept: 128 << 20, full: 512 << 20 };
+    /// About 60,000 attestations are kept, which covers the waiting builds. The coordinator may be away for two more days of npm.
+    pub(crate) const DEFAULT: Self = Self { segment: 768 << 10, kept: 256 << 20, full: 640 << 20 };
 }
 
 impl Record {

@@ -40,6 +40,7 @@ use quorate_gossip::{LimitedAddresses, Mesh, MeshConfig, MeshError, Reach};
 use quorate_proto::NodeId;
 use quorate_registries::cache::memory::MemoryFolder;
 use quorate_registries::http::authorities;
+use quorate_schedule::Scheduler;
 use quorate_tally::{Policy, PolicyError};
 use quorate_tlog::VerifierKey;
 use serde::{Deserialize, Serialize};
@@ -280,7 +281,7 @@ impl Daemon {
         let parts = open_work_parts(&config)?;
         let shared = Shared { feeds: feeds.clone(), jobs, farm, mesh: mesh.clone(), signed, results: results.clone(), parts };
         let mut work = Work::new(shared, identity, config.commit.terms(&membership.members), moves);
-        work.set_share(membership.share(&config));
+        work.follow_network(membership.share(&config), membership.beacon());
         let watches = membership.begin_work(&config, &queue, &feeds)?;
         let folders = look_after_disk(&config, &feeds)?;
         let sources = Sources { feeds: feeds.clone(), mesh: mesh.clone(), standing };
@@ -367,12 +368,13 @@ impl Daemon {
         self.sight.send_modify(|sight| {
             *sight = sight.after(watches, actions, every, Instant::now().into_std());
             sight.unfollowed = self.watches.unfollowed();
+            sight.load = self.work.load();
         });
     }
 
     /// Applies a change of the network's operators, watch list or beacon.
     async fn follow(&mut self, news: News) -> Result<(), DaemonError> {
-        self.work.set_share(self.membership.share(&self.config));
+        self.work.follow_network(self.membership.share(&self.config), self.membership.beacon());
         self.work.moves.set_debian(self.membership.debian());
         if news.members {
             self.feeds.enrol(self.membership.enrolled());
@@ -397,12 +399,13 @@ impl Daemon {
         match self.work.round(&self.config, may_sign).await {
             Err(DaemonError::Queue(QueueError::Database(error))) => {
                 self.outage.note(&error);
-                self.work.results.queue_failed();
+                self.work.note_queue_failure();
                 tokio::time::sleep(QUEUE_EVERY).await;
             }
             Ok(()) => self.outage.end(),
             other => other?,
         }
+        self.queue.set_full(self.work.load().pauses_watch());
         Ok(())
     }
 
@@ -552,6 +555,7 @@ fn open_work_parts(config: &Config) -> Result<Parts, DaemonError> {
         clock,
         kept: Kept::open(&config.data_dir)?,
         engines: engines(config)?,
-        comparing: Comparing::new(journal, rankings, signed),
+        comparing: Comparing::new(journal, config.coordinator.submit.is_some(), signed),
+        scheduler: Scheduler::new(rankings.into_iter().map(|ranking| (ranking.job, ranking.turn, ranking.need))),
     })
 }

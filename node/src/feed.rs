@@ -21,7 +21,6 @@ mod store;
 mod tests;
 mod trim;
 mod trim_own;
-mod word;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
@@ -58,8 +57,8 @@ use index::Index;
 use own::OwnFiles;
 pub use own::begin;
 use proofs::Proofs;
+pub use quorate_tally::word::Word;
 use trim::Evidence;
-pub use word::Word;
 
 /// All feeds of a data folder. Clones share one state. The folder stays locked until the last clone is dropped.
 #[derive(Clone, Debug)]
@@ -295,6 +294,11 @@ impl Feeds {
     /// Whether a result about this file would add to the own feed. Blocks while an entry is written.
     pub fn is_news(&self, artifact: &ArtifactId, word: Word) -> bool {
         self.0.lock().index.is_news(artifact, word)
+    }
+
+    /// Returns whether the node's latest result about a file is a rebuild that objects to it.
+    pub(crate) fn rebuild_objects_to(&self, artifact: &ArtifactId) -> bool {
+        self.0.lock().index.last_word(artifact).is_some_and(|word| word.rebuild_objects)
     }
 
     /// All files that the own feed has a result for, and whether the last vote has reproduced them. Blocks while an entry is written.

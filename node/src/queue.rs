@@ -9,15 +9,15 @@
 //!
 //! A job is done when the own feed has a result for the same bytes that its build examined. Then its files are removed. The
 //! running node sees the queue as [`Jobs`]: a [`Backlog`] keeps the order of these files, and a [`Table`] moves them into PostgreSQL.
-//! [`Triage`] has new releases compared first, and `order` ranks their builds.
+//! Both report each [`Change`] to the scheduler of [`quorate_schedule`].
 
 mod backlog;
+mod changes;
 mod failures;
 mod jobs;
 mod line;
 mod lock;
 mod news;
-mod order;
 mod revisit;
 mod table;
 mod triage;
@@ -28,6 +28,7 @@ use std::fs::{self, File, TryLockError};
 use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use quorate_durable::{self as durable, Access, Draft, Flush};
 use quorate_engine::finding::Finding;
@@ -43,12 +44,13 @@ use serde::{Deserialize, Serialize};
 use crate::migrate;
 use crate::stored::{self, StoredError};
 pub use backlog::{Backlog, Counts};
+pub use changes::Change;
+pub(crate) use changes::has_comparisons;
 pub use failures::{Failure, Retry};
 pub use jobs::{Completed, Jobs};
-pub use line::Lane;
 use line::{Line, Ticket};
 use lock::Unlocking;
-pub(crate) use order::{BuildNeed, BuildOrder, FEED_JOBS_MAX, Ranking};
+pub use quorate_schedule::Lane;
 pub use revisit::Sourceless;
 pub use table::Table;
 pub use triage::{Arrival, Triage};
@@ -66,6 +68,7 @@ pub struct JobId(Digest);
 #[derive(Clone, Debug)]
 pub struct Queue {
     dir: PathBuf,
+    is_full: Arc<AtomicBool>,
 }
 
 /// A job that is not done.
@@ -252,6 +255,12 @@ impl JobId {
     }
 }
 
+impl AsRef<[u8]> for JobId {
+    fn as_ref(&self) -> &[u8] {
+        self.0.as_bytes()
+    }
+}
+
 impl fmt::Display for JobId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.0.to_hex())
@@ -265,7 +274,16 @@ impl Queue {
         let dir = data_dir.join("queue");
         // Staged outcomes contain the digests of intermediates, which prove a build. Other users must not read them.
         durable::private_dir(&dir).map_err(|source| QueueError::Io { path: dir.clone(), source })?;
-        Ok(Self { dir })
+        Ok(Self { dir, is_full: Arc::default() })
+    }
+
+    /// Tells the watches, which have clones of this queue, whether releases from change feeds must wait.
+    pub(crate) fn set_full(&self, is_full: bool) {
+        self.is_full.store(is_full, Ordering::Relaxed);
+    }
+
+    pub(crate) fn is_full(&self) -> bool {
+        self.is_full.load(Ordering::Relaxed)
     }
 
     /// Adds a job durably, or moves it up if it is wanted more than before. A job that was given up, or that awaits its source, begins

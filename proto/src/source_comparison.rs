@@ -69,6 +69,9 @@ pub struct ComparisonFindings {
     pub account: Account,
     /// Which of the package's code files the commit confirms.
     pub files: ComparedFiles,
+    /// The envelope digest of the rebuild attestation that this comparison restates. A retraction of that one withdraws both.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub restates: Option<Digest>,
 }
 
 /// The code files of a package, by how far a comparison has checked them.
@@ -134,7 +137,7 @@ pub struct VerifiedComparison {
 impl ComparisonFindings {
     /// Creates findings without a commit or further checksums.
     pub fn new(registry: RegistryView, account: Account, files: ComparedFiles) -> Self {
-        Self { rules: Some(COMPARISON_RULES), registry, checksums: BTreeSet::new(), source: None, account, files }
+        Self { rules: Some(COMPARISON_RULES), registry, checksums: BTreeSet::new(), source: None, account, files, restates: None }
     }
 
     /// Returns whether the comparison speaks against the file: it found unexplained code or a trust downgrade.

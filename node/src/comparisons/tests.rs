@@ -6,7 +6,6 @@ use quorate_engine::pipeline::Job;
 use quorate_proto::Timestamp;
 
 use super::*;
-use crate::queue::BuildNeed;
 
 /// Every record fills a segment. Two segments are kept, and four fill the journal.
 const SMALL: Limits = Limits { segment: 100, kept: 3000, full: 5000 };

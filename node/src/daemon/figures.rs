@@ -5,6 +5,7 @@ use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
 use quorate_proto::Timestamp;
+use quorate_schedule::List;
 use quorate_tally::comparisons::ComparisonAnswer;
 
 use super::health::{Free, Problem, Signing, problems};
@@ -121,6 +122,10 @@ impl Seen {
         );
         registry.register("jobs", "Jobs in the queue, by state", by_label("state", self.jobs.states));
         registry.register("ready_jobs", "Jobs that could be built now, by who wants them and by ecosystem", self.ready_jobs());
+        let load = self.sight.load;
+        let lengths = List::ALL.map(|list| (list.name(), load.length(list)));
+        registry.register("feed_jobs", "Jobs from change feeds, by what they wait for", by_label("list", lengths));
+        registry.register("comparison_delay_seconds", "Longest wait of a job for its first comparison", gauge(load.delay.as_secs()));
         let age = self.now.unix_seconds().saturating_sub(self.jobs.oldest.unwrap_or(self.now).unix_seconds());
         registry.register("oldest_job_seconds", "Seconds since the oldest job in the queue was added", gauge(age));
         registry.register("problem", "1 for each part that keeps the node from its work, as /readyz says", by_label("part", problems));

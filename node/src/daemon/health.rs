@@ -1,6 +1,7 @@
 //! Decides whether the node does its work, from what it knows about itself. Reads no clock, file or socket.
 
 use quorate_proto::Timestamp;
+use quorate_schedule::{List, Load};
 
 use super::safety::Danger;
 use super::sight::Sight;
@@ -44,6 +45,12 @@ pub(super) enum Problem {
     Removed,
     #[error("new releases pass unseen, because a watch keeps failing: {0}; `quorate-node watch status` says more")]
     Blind(String),
+    #[error(
+        "the node is behind its registries: {} releases wait for a comparison, the oldest for {} minutes: add workers, or follow fewer registries",
+        .0.length(List::Uncompared),
+        .0.delay.as_secs() / 60
+    )]
+    Behind(Load),
     #[error("{0}")]
     Unfollowed(String),
     #[error("no build begins and nothing is signed, because the queue cannot be used: {0}")]
@@ -54,7 +61,7 @@ pub(super) enum Problem {
 
 impl Problem {
     /// Every [`Problem::name`].
-    pub(super) const NAMES: [&str; 8] = ["certificate", "clock", "disk", "feed", "membership", "queue", "task", "watch"];
+    pub(super) const NAMES: [&str; 9] = ["backlog", "certificate", "clock", "disk", "feed", "membership", "queue", "task", "watch"];
 
     /// The part of the node that needs attention.
     pub(super) fn name(&self) -> &'static str {
@@ -62,6 +69,7 @@ impl Problem {
             Self::Certificate => "certificate",
             Self::Danger(Danger::ClockAhead { .. } | Danger::ClockBack { .. }) => "clock",
             Self::Danger(Danger::Starting | Danger::Unconfirmed | Danger::Settling { .. } | Danger::OldCopy) => "feed",
+            Self::Behind(_) => "backlog",
             Self::Disk(_) => "disk",
             Self::Removed => "membership",
             Self::Blind(_) | Self::Unfollowed(_) => "watch",
@@ -80,6 +88,7 @@ pub(super) fn problems(signing: &Signing, free: &[Free], sight: &Sight, outage: 
         .flatten()
         .chain(sight.blind().map(Problem::Blind))
         .chain(sight.unfollowed.iter().cloned().map(Problem::Unfollowed))
+        .chain(sight.load.is_behind().then_some(Problem::Behind(sight.load)))
         .chain(outage.map(Problem::Queue))
         .chain(stopped.iter().copied().map(Problem::Task))
         .collect()

@@ -108,10 +108,14 @@ impl Membership {
         self.members.enrolled().iter().copied().chain([self.operator]).collect()
     }
 
+    pub(super) fn beacon(&self) -> Option<quorate_proto::Digest> {
+        self.news.borrow().beacon().map(|beacon| beacon.value)
+    }
+
     /// The node's share of the work. `None` if it builds everything.
     pub(super) fn share(&self, config: &Config) -> Option<Share> {
-        let beacon = self.news.borrow().beacon().filter(|_| config.watch.share && !self.is_pinned)?;
-        Some(Share::new(self.operator, self.members.clone(), beacon.value, &config.watch, self.list.as_ref()))
+        let beacon = self.beacon().filter(|_| config.watch.share && !self.is_pinned)?;
+        Some(Share::new(self.operator, self.members.clone(), beacon, &config.watch, self.list.as_ref()))
     }
 
     /// Starts to watch, and to catch up on the releases from before the operator's join.

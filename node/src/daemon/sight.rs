@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use quorate_proto::Purl;
+use quorate_schedule::Load;
 
 use crate::watch::Health;
 use crate::watch::pulse::Failure;
@@ -26,6 +27,8 @@ pub(super) struct Sight {
     missing: BTreeMap<&'static str, usize>,
     /// Why entries of the watch lists are not followed.
     pub(super) unfollowed: Vec<String>,
+    /// How far the comparisons are behind the watches.
+    pub(super) load: Load,
     looked_at: Option<Instant>,
 }
 

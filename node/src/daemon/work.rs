@@ -1,9 +1,11 @@
 //! Takes a job from build to signed, published feed entry.
 
+mod backlog;
 mod building;
 mod checks;
 mod clock;
 mod comparing;
+mod searches;
 mod standby;
 
 pub(super) use clock::QueueClock;
@@ -16,8 +18,10 @@ use quorate_gossip::Mesh;
 use quorate_proto::commitment::Reveals;
 use quorate_proto::hold::Terms;
 use quorate_proto::provenance::BLOB_BYTES_MAX;
+use quorate_proto::source_comparison::ComparisonFindings;
 use quorate_proto::verified::FeedItem;
-use quorate_proto::{NodeId, SecretKey, TaskId, Timestamp};
+use quorate_proto::{ArtifactId, Digest, NodeId, SecretKey, TaskId, Timestamp};
+use quorate_schedule::{BuildNeed, Scheduler};
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
@@ -34,12 +38,14 @@ use super::spans;
 use crate::attest::{self, Binding, Finding, Place};
 use crate::blob::BlobError;
 use crate::clock::Reading;
+use crate::comparisons::Ranking;
 use crate::config::Config;
 use crate::farm::{self, Farm};
 use crate::feed::{Due, FeedError, Feeds, Grounds, Promised, Step, Word};
 use crate::intermediates::Kept;
-use crate::queue::{Claim, Counts, JobId, Jobs, Sourceless, Triage};
+use crate::queue::{Counts, JobId, Jobs, Sourceless, has_comparisons};
 pub(super) use comparing::Comparing;
+use searches::Search;
 
 /// Pause between two log lines about a reason why nothing is signed.
 pub(super) const WARN_EVERY: Duration = Duration::from_mins(1);
@@ -63,6 +69,7 @@ pub(super) struct Parts {
     pub(super) kept: Kept,
     pub(super) engines: Engines,
     pub(super) comparing: Comparing,
+    pub(super) scheduler: Scheduler<JobId>,
     pub(super) clock: QueueClock,
 }
 
@@ -70,13 +77,14 @@ pub(super) struct Work {
     feeds: Feeds,
     jobs: Box<dyn Jobs>,
     clock: QueueClock,
-    triage: Triage,
+    scheduler: Scheduler<JobId>,
+    searches: HashMap<JobId, Search>,
+    /// The jobs that have left the queue since its rejected ones were last counted.
+    gone_count: usize,
     comparing: Comparing,
     farm: Farm,
     /// The jobs that are out for an account or a build.
     claims: HashMap<JobId, building::Out>,
-    /// The jobs that this round has claimed for a build, and gives back because they must be compared first.
-    passed_over: Vec<Claim>,
     /// Outcomes that the queue has not stored yet.
     ended: VecDeque<farm::Settled>,
     mesh: Mesh,
@@ -102,18 +110,17 @@ pub(super) struct Work {
 
 impl Work {
     pub(super) fn new(shared: Shared, identity: Identity, terms: Option<Terms>, moves: Arc<Moves>) -> Self {
-        let Shared { feeds, jobs, farm, mesh, signed, results, parts: Parts { kept, engines, comparing, clock } } = shared;
-        let mut triage = Triage::default();
-        comparing.order.flagged().for_each(|job| triage.hurry(job));
+        let Shared { feeds, jobs, farm, mesh, signed, results, parts: Parts { kept, engines, comparing, scheduler, clock } } = shared;
         Self {
             feeds,
             jobs,
             clock,
-            triage,
+            scheduler,
+            searches: HashMap::new(),
+            gone_count: 0,
             comparing,
             farm,
             claims: HashMap::new(),
-            passed_over: Vec::new(),
             ended: VecDeque::new(),
             mesh,
             identity,
@@ -152,6 +159,12 @@ impl Work {
         self.identity.node()
     }
 
+    /// Notes that the queue's database has failed in the middle of a round.
+    pub(super) fn note_queue_failure(&mut self) {
+        self.results.queue_failed();
+        self.jobs.report_all_again();
+    }
+
     /// How many jobs there are.
     pub(super) fn counts(&mut self) -> Result<Counts, DaemonError> {
         Ok(self.jobs.counts()?)
@@ -161,16 +174,20 @@ impl Work {
     /// the same file name does not count, because the publisher may have changed the file.
     pub(super) async fn round(&mut self, config: &Config, may_sign: bool) -> Result<(), DaemonError> {
         let reading = Reading::now();
-        self.clock.follow(&mut *self.jobs, &mut self.triage, reading)?;
+        self.clock.follow(&mut *self.jobs, reading)?;
         self.jobs.refresh(reading.wall)?;
-        self.take_in(config)?;
+        self.collect();
         if may_sign {
             self.sign_comparisons().await?;
+        }
+        self.take_in(config)?;
+        if may_sign {
             for (added, id) in self.jobs.built()? {
                 self.sign(id, added).await?;
             }
         }
         self.call_disputed().await?;
+        self.follow_queue();
         self.limit_queue()?;
         self.hand_out(config).await
     }
@@ -194,16 +211,19 @@ impl Work {
         // A crash after signing and before `finish` leaves the job in the queue. So the feed is asked first.
         let wanted = artifact.clone();
         let step = self.on_feeds(move |feeds| {
-            if !feeds.is_news(&wanted, word) {
-                return Ok(None);
-            }
-            feeds.step(&Due { slot: &slot, outcome: word.outcome, terms: terms.as_ref() }).map(Some)
+            let step = feeds.is_news(&wanted, word).then(|| feeds.step(&Due { slot: &slot, outcome: word.outcome, terms: terms.as_ref() }));
+            Ok((step.transpose()?, feeds.rebuild_objects_to(&wanted)))
         });
-        let step = step.await?;
+        let (step, has_objected) = step.await?;
+        // The comparison follows the vote, but not before that is revealed. A result that is no news may be from just before a crash.
+        let objects = word.rebuild_objects;
+        let is_restated = if step.is_some() { objects || has_objected } else { objects && has_objected };
+        let is_restated = is_restated && !word.is_ordered() && has_comparisons(&finding.package);
+        let mut restated = is_restated.then(|| (artifact.clone(), comparing::restated(&finding, objects)));
         // The operator hears of it once, and does not wait for the commitments of others.
         let accusation = accusation(&finding).filter(|_| matches!(step, Some(Step::Commit(_) | Step::Sign(None))));
         let appended = match step {
-            None => return self.finish(id, sourceless),
+            None => return self.finish(id, sourceless, restated).await,
             Some(Step::Wait { until }) => {
                 self.held.insert(id, (TaskId::of(&artifact.slot), until));
                 return Ok(());
@@ -226,7 +246,10 @@ impl Work {
                     spans::job(&finding, added, SystemTime::now()).send(finding.published.as_bytes());
                 }
                 self.publish(&item);
-                self.finish(id, sourceless)?;
+                if let Some((_, findings)) = &mut restated {
+                    findings.restates = Some(Digest::of(&item.envelope));
+                }
+                self.finish(id, sourceless, restated).await?;
             }
             Err(Unsigned::Finding(reason)) => {
                 tracing::error!(job = %id, package = %artifact.slot.package, reason, "outcome is not valid for a feed, so the job is rejected");
@@ -253,13 +276,29 @@ impl Work {
         self.signed.notify_one();
     }
 
-    /// Ends a job whose finding needs no further signature, unless its source may still appear.
-    fn finish(&mut self, id: JobId, sourceless: Option<Sourceless>) -> Result<(), DaemonError> {
+    /// Signs the comparison that restates a job's result, if there is one. Then ends the job, unless its source may still appear.
+    async fn finish(
+        &mut self,
+        id: JobId,
+        sourceless: Option<Sourceless>,
+        restated: Option<(ArtifactId, ComparisonFindings)>,
+    ) -> Result<(), DaemonError> {
         self.held.remove(&id);
+        if let Some((artifact, findings)) = restated {
+            self.comparing.add(Ranking { job: id, turn: now(), need: BuildNeed::Flagged }, artifact, findings);
+            self.sign_comparisons().await?;
+        }
         match sourceless {
-            Some(sourceless) => Ok(self.jobs.revisit(id, &sourceless.not_after(now()), now())?),
+            Some(sourceless) => self.search_again(id, sourceless.not_after(now()), None),
             None => Ok(self.jobs.finish(id)?),
         }
+    }
+
+    /// Pauses a job until the next search for its source. `confirmed` is the time of a search that has seen no change since `finding`.
+    fn search_again(&mut self, id: JobId, finding: Sourceless, confirmed: Option<Timestamp>) -> Result<(), DaemonError> {
+        self.jobs.revisit(id, &confirmed.map_or_else(|| finding.clone(), |time| finding.confirmed_at(time)), now())?;
+        self.searches.insert(id, Search::after(self.searches.get(&id), finding));
+        Ok(())
     }
 
     /// Runs work on the feeds in a thread for it, because feeds are files and may wait for the disk.

@@ -20,8 +20,8 @@ use quorate_proto::{ArtifactId, Digest, Purl};
 use super::FeedError;
 use super::file::{self, FeedFile};
 use super::record::{self, Reader};
-use super::word::{Said, Word};
 use crate::stored::{self, StoredError};
+use quorate_tally::word::{Said, Word};
 
 /// The newest version of the file of digests.
 const DIGESTS: Format = Format { name: "quorate-result-digests", version: 1 };
@@ -90,6 +90,10 @@ impl Index {
             Some(indexed) => word.adds_to(Some(indexed.said)),
             None => word.adds_to(None) && !self.digests.contains(&word.digest(artifact)),
         }
+    }
+
+    pub(super) fn last_word(&self, artifact: &ArtifactId) -> Option<Word> {
+        self.artifacts.get(artifact).map(|indexed| indexed.said.last)
     }
 
     /// Each artifact, and whether the last vote has reproduced it.

@@ -24,10 +24,10 @@ use quorate_proto::verified::FeedItem;
 use quorate_proto::{ArtifactId, ArtifactSlot, Digest, NodeId, OperatorId, SecretKey, TaskId, Timestamp};
 use tempfile::TempDir;
 
-use super::word::Said;
 use super::{Due, FeedError, FeedFileError, Feeds, Own, Promised, Step, Word, begin, own, record};
 use crate::attest::{self, Binding, Place};
 use crate::blob::BlobStore;
+use quorate_tally::word::Said;
 
 const NOW: i64 = 1_700_000_000;
 

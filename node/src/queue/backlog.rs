@@ -13,10 +13,11 @@ use quorate_engine::pipeline::{Job, KINDS};
 use quorate_proto::Timestamp;
 use quorate_tally::crew::{Release, Standby};
 
-use super::line::{Lane, Line};
+use super::changes::{Change, Unreported};
+use super::line::Line;
 use super::news::News;
 use super::{
-    Arrival, Claim, Completed, Failure, Files, JobId, Jobs, Pending, Queue, QueueError, Retry, Sourceless, State, extension, remove,
+    Arrival, Claim, Completed, Failure, Files, JobId, Jobs, Lane, Pending, Queue, QueueError, Retry, Sourceless, State, extension, remove,
 };
 
 /// How long one round reads old files. Signals and new results wait for as long.
@@ -34,7 +35,7 @@ pub struct Backlog {
     unread: Option<Files>,
     opened: Instant,
     line: Line,
-    arrivals: Vec<Arrival>,
+    unreported: Unreported,
     /// Jobs that failed, await their source or stand by, by the end of their pause.
     resting: BTreeMap<(Timestamp, JobId), Timestamp>,
     /// The resting jobs that await their source or stand by, with the end of their pause. They are never overdue.
@@ -44,8 +45,6 @@ pub struct Backlog {
     building: HashMap<JobId, Timestamp>,
     built: HashMap<JobId, Timestamp>,
     rejected: HashSet<JobId>,
-    /// The resting jobs from change feeds, with the end of their pause.
-    resting_from_feeds: HashMap<JobId, Timestamp>,
     /// The rejected jobs from change feeds, by the time when each was added.
     rejected_from_feeds: BTreeSet<(Timestamp, JobId)>,
 }
@@ -73,14 +72,13 @@ impl Backlog {
             queue,
             opened: Instant::now(),
             line: Line::default(),
-            arrivals: Vec::new(),
+            unreported: Unreported::default(),
             resting: BTreeMap::new(),
             idle: HashMap::new(),
             standby: HashMap::new(),
             building: HashMap::new(),
             built: HashMap::new(),
             rejected: HashSet::new(),
-            resting_from_feeds: HashMap::new(),
             rejected_from_feeds: BTreeSet::new(),
         };
         backlog.read_on(now)?;
@@ -91,7 +89,6 @@ impl Backlog {
     pub fn refresh(&mut self, now: Timestamp) -> Result<(), QueueError> {
         while let Some(first) = self.resting.first_entry().filter(|first| first.key().0 <= now) {
             let ((_, id), _) = first.remove_entry();
-            self.resting_from_feeds.remove(&id);
             self.place(&self.queue.path(id, "job"), now)?;
         }
         match self.news.as_mut().map(News::read) {
@@ -139,21 +136,20 @@ impl Backlog {
         if let Some(until) = self.idle.remove(&id) {
             self.resting.remove(&(until, id));
         }
-        self.resting_from_feeds.remove(&id);
         if job.standby().is_some() {
             let jobs = self.standby.entry(Release::of(&job.job.package)).or_default();
             jobs.extend((!jobs.contains(&id)).then_some(id));
         }
+        self.unreported.note(id, Some(&job));
         match job.state {
             State::Resting { until } => {
                 self.resting.insert((until, id), added);
-                self.resting_from_feeds.extend((job.lane == Lane::Feed).then_some((id, until)));
                 self.idle.extend((job.awaits_source() || job.standby().is_some()).then_some((id, until)));
             }
             State::Staged => drop(self.built.insert(id, added)),
             State::Ready | State::Building | State::Rejected => {
                 if self.line.put(ticket) {
-                    self.arrivals.extend(Arrival::of(&job, now));
+                    self.unreported.arrivals.extend(Arrival::of(&job, now));
                 }
             }
         }
@@ -273,10 +269,11 @@ impl Backlog {
         match (until, job) {
             (Some(until), job) => {
                 self.rest(id, until, now);
-                self.resting_from_feeds.extend(job.filter(|job| job.lane == Lane::Feed).map(|_| (id, until)));
+                let retry = self.queue.failures(id)?;
+                self.unreported.note(id, job.map(|job| Pending { retry, state: State::Resting { until }, ..job }).as_ref());
             }
             (None, Some(job)) => self.give_up(&job),
-            (None, None) => drop(self.leave(id)),
+            (None, None) => self.finish(id)?,
         }
         Ok(until)
     }
@@ -288,14 +285,22 @@ impl Backlog {
 
     /// See [`Queue::finish`].
     pub fn finish(&mut self, id: JobId) -> Result<(), QueueError> {
-        self.leave(id);
+        if self.leave(id).is_none()
+            && let Some(waiting) = self.queue.job(&self.queue.path(id, "job"), Timestamp::from_unix_seconds(0))?
+        {
+            self.unplace(&waiting);
+        }
+        self.unreported.note(id, None);
         self.queue.finish(id)
     }
 
     /// Keeps a signed job for another search for its source, or finishes it if none is due any more.
     pub fn revisit(&mut self, id: JobId, finding: &Sourceless, now: Timestamp) -> Result<(), QueueError> {
         let path = self.queue.path(id, "job");
-        let Some(retry) = self.queue.job(&path, now)?.and_then(|job| finding.retry(&job)) else { return self.finish(id) };
+        let Some((retry, job)) = self.queue.job(&path, now)?.and_then(|job| Some((finding.retry(&job)?, job))) else {
+            return self.finish(id);
+        };
+        self.line.remove(job.ticket());
         self.queue.pause(id, &retry)?;
         // After a crash here, the staged finding is no news to the feed, and leads to this function again.
         remove(&self.queue.path(id, "staged"))?;
@@ -308,15 +313,19 @@ impl Backlog {
         self.resting.insert((until, id), added);
     }
 
-    /// Takes a job out of every list, whether it was being built or was waiting.
     fn give_up(&mut self, job: &Pending) {
+        self.unplace(job);
+        self.unreported.note(job.id, None);
+        self.note_rejected(job);
+    }
+
+    /// Takes a job out of every list, whether it was being built or was waiting.
+    fn unplace(&mut self, job: &Pending) {
         self.leave(job.id);
         self.line.remove(job.ticket());
         self.resting.remove(&(job.turn(), job.id));
-        self.resting_from_feeds.remove(&job.id);
         self.idle.remove(&job.id);
         self.unlist(Release::of(&job.job.package), job.id);
-        self.note_rejected(job);
     }
 
     fn note_rejected(&mut self, job: &Pending) {
@@ -347,7 +356,6 @@ impl Jobs for Backlog {
         self.queue.move_pauses(crate::clock::Jump { seconds, now })?;
         for (until, id) in self.resting.keys().copied().collect::<Vec<_>>() {
             self.resting.remove(&(until, id));
-            self.resting_from_feeds.remove(&id);
             self.place(&self.queue.path(id, "job"), now)?;
         }
         Ok(())
@@ -362,16 +370,21 @@ impl Jobs for Backlog {
     }
 
     fn arrivals(&mut self) -> Vec<Arrival> {
-        std::mem::take(&mut self.arrivals)
+        std::mem::take(&mut self.unreported).arrivals
     }
 
     fn claim_early(&mut self, id: JobId, now: Timestamp) -> Result<Option<(Claim, Pending)>, QueueError> {
         let job = self.queue.job(&self.queue.path(id, "job"), now)?;
-        let Some(job) = job.filter(|job| job.state == State::Ready && !self.building.contains_key(&id)) else { return Ok(None) };
-        let Some(claim) = self.queue.claim(id)? else {
-            // Another process looks at the file at this moment.
-            self.arrivals.extend(Arrival::of(&job, now));
-            return Ok(None);
+        let is_ready = job.as_ref().is_some_and(|job| job.state == State::Ready) && !self.building.contains_key(&id);
+        let claim = if is_ready { self.queue.claim(id)? } else { None };
+        let (claim, job) = match (claim, job) {
+            (Some(claim), Some(job)) => (claim, job),
+            (_, job) => {
+                // Another process may be looking at the file at this moment, or the clock was set back into the job's pause.
+                self.unreported.arrivals.extend(job.as_ref().filter(|_| is_ready).and_then(|job| Arrival::of(job, now)));
+                self.unreported.note(id, job.as_ref());
+                return self.place(&self.queue.path(id, "job"), now).map(|()| None);
+            }
         };
         self.line.remove(job.ticket());
         self.building.insert(id, job.added);
@@ -380,10 +393,12 @@ impl Jobs for Backlog {
     }
 
     fn give_back(&mut self, claim: &Claim, now: Timestamp) -> Result<(), QueueError> {
-        if self.building.remove(&claim.id).is_some()
-            && let Some(job) = self.claimed(claim, now)?
-        {
-            self.line.put(job.ticket());
+        if self.building.remove(&claim.id).is_some() {
+            let job = self.claimed(claim, now)?;
+            self.unreported.note(claim.id, job.as_ref());
+            if let Some(job) = job {
+                self.line.put(job.ticket());
+            }
         }
         Ok(())
     }
@@ -437,9 +452,8 @@ impl Jobs for Backlog {
         Ok(Self::counts(self))
     }
 
-    fn waiting_from_feeds(&mut self) -> Result<Vec<(Timestamp, JobId)>, QueueError> {
-        let resting = self.resting_from_feeds.iter().filter_map(|(id, until)| Some((*self.resting.get(&(*until, *id))?, *id)));
-        Ok(self.line.jobs_of(Lane::Feed).chain(resting).collect())
+    fn changes(&mut self) -> Vec<Change> {
+        std::mem::take(&mut self.unreported).changes
     }
 
     fn forget_rejected_from_feeds(&mut self, count_max: usize) -> Result<(), QueueError> {

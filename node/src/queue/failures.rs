@@ -2,16 +2,15 @@
 
 use std::cmp::Reverse;
 use std::path::Path;
-use std::time::Duration;
 
 use quorate_durable as durable;
 use quorate_engine::pipeline::Job;
 use quorate_proto::Timestamp;
 use quorate_proto::format::Format;
+use quorate_schedule::pauses::{after_failure, between};
 use quorate_tally::crew::Standby;
 use serde::{Deserialize, Serialize};
 
-use super::revisit::{between, urgent_pause};
 use super::{JobId, Lane, Pending, Queue, QueueError, State, extension, read_json};
 use crate::clock::Jump;
 use crate::stored;
@@ -19,12 +18,6 @@ use crate::stored;
 /// The newest versions of the files.
 pub(super) const RETRY: Format = Format { name: "quorate-retry", version: 2 };
 const REJECTED: Format = Format { name: "quorate-rejected", version: 1 };
-
-/// The pause after the first failure. It doubles with each failure.
-const RETRY_MIN: Duration = Duration::from_secs(30);
-
-/// The longest pause between two attempts.
-const RETRY_MAX: Duration = Duration::from_hours(1);
 
 /// How often a registry may deny a release or contradict itself, before the job is given up. With the pauses between the attempts
 /// this takes a day: longer than any index or mirror lags behind.
@@ -71,10 +64,9 @@ impl Failure {
     pub(super) fn after(&self, job: Option<&Pending>, now: Timestamp) -> Result<Retry, Retry> {
         let before = job.and_then(|job| job.retry.as_ref());
         let (attempts, denials) = before.map_or((0, 0), |before| (before.attempts, before.denials));
-        let doubled = RETRY_MIN.saturating_mul(2_u32.saturating_pow(attempts.min(16))).min(RETRY_MAX);
         // A young release is examined soon after a forge's pause has ended, or a mirror has caught up.
         let released_at = job.and_then(|job| job.released_at).filter(|_| matches!(self, Self::Temporary(_)));
-        let not_before = now.plus(released_at.map_or(doubled, |at| doubled.min(urgent_pause(between(at, now)))));
+        let not_before = now.plus(after_failure(attempts, released_at.map(|at| between(at, now))));
         let failed = Retry { attempts: attempts.saturating_add(1), denials, not_before, reason: self.reason().to_owned(), standby: None };
         match self {
             Self::Temporary(_) => Ok(failed),

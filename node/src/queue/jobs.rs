@@ -5,7 +5,7 @@ use quorate_postgres::Settings;
 use quorate_proto::Timestamp;
 use quorate_tally::crew::{Release, Standby};
 
-use super::{Arrival, Backlog, Claim, Counts, Failure, JobId, Pending, Queue, QueueError, Sourceless, Table};
+use super::{Arrival, Backlog, Change, Claim, Counts, Failure, JobId, Pending, Queue, QueueError, Sourceless, Table};
 
 /// Most releases that one call takes up again when sharing has ended.
 pub(super) const CALLED_MAX: usize = 1000;
@@ -59,10 +59,13 @@ pub trait Jobs: Send + Sync {
         Ok(())
     }
 
-    /// Lists the jobs from the change feeds of whole registries that are ready or paused, each with the time since which it waits.
-    fn waiting_from_feeds(&mut self) -> Result<Vec<(Timestamp, JobId)>, QueueError> {
-        Ok(Vec::new())
+    /// Takes out the changes since the last call, in their order. After the start, every waiting job is among them.
+    fn changes(&mut self) -> Vec<Change> {
+        Vec::new()
     }
+
+    /// Has every waiting job reported again. Call it after an error, because a change may have happened although its answer was lost.
+    fn report_all_again(&mut self) {}
 
     /// Forgets the jobs from change feeds that were given up, except for the latest `count_max`.
     fn forget_rejected_from_feeds(&mut self, _count_max: usize) -> Result<(), QueueError> {

@@ -1,29 +1,13 @@
-//! The order in which jobs are built.
+//! The order in which the queue lists its jobs, and hands them to callers that have no scheduler.
 //!
 //! People come first, then watched packages, then feeds. Within a lane, ecosystems take turns, so that a busy registry does not
 //! hold up the others. Of one ecosystem, the job that waits for the longest time comes first.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::ops::Bound;
-
 use quorate_engine::pipeline::KINDS;
 use quorate_proto::{Purl, Timestamp};
-use serde::{Deserialize, Serialize};
+use quorate_schedule::{Lane, Turns};
 
 use super::JobId;
-
-/// Who wants a job.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum Lane {
-    /// A person, who waits for the result.
-    Asked,
-    /// The node's list of packages. Earlier releases stored no lane: their jobs count as these.
-    #[default]
-    Watched,
-    /// The feed of a whole registry.
-    Feed,
-}
 
 /// The place of a job in the line.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -39,28 +23,7 @@ pub(super) struct Ticket {
 /// The jobs that could be built now.
 #[derive(Debug, Default)]
 pub(super) struct Line {
-    lanes: [Turns; Lane::ALL.len()],
-}
-
-/// The jobs of one lane, by the type of their package. No set is empty.
-#[derive(Debug, Default)]
-struct Turns {
-    waiting: BTreeMap<&'static str, BTreeSet<(Timestamp, JobId)>>,
-    last: &'static str,
-}
-
-impl Lane {
-    /// All lanes, in their order.
-    pub const ALL: [Self; 3] = [Self::Asked, Self::Watched, Self::Feed];
-
-    /// The lane in one word.
-    pub fn name(self) -> &'static str {
-        match self {
-            Self::Asked => "asked",
-            Self::Watched => "watched",
-            Self::Feed => "feed",
-        }
-    }
+    lanes: [Turns<(Timestamp, JobId)>; Lane::ALL.len()],
 }
 
 /// The type of a package that this release can rebuild. Jobs of all other types share one turn, in which they are given up.
@@ -74,7 +37,7 @@ impl Line {
         for lane in Lane::ALL.into_iter().filter(|lane| *lane != ticket.lane) {
             self.lanes[lane as usize].remove(ticket.kind, (ticket.since, ticket.id));
         }
-        self.lanes[ticket.lane as usize].waiting.entry(ticket.kind).or_default().insert((ticket.since, ticket.id))
+        self.lanes[ticket.lane as usize].insert(ticket.kind, (ticket.since, ticket.id))
     }
 
     /// Takes out a job before its turn.
@@ -92,38 +55,12 @@ impl Line {
 
     /// Since when the first job waits.
     pub(super) fn oldest(&self) -> Option<Timestamp> {
-        let sets = self.lanes.iter().flat_map(|turns| turns.waiting.values());
-        sets.filter_map(BTreeSet::first).map(|(since, _)| *since).min()
-    }
-
-    /// The jobs of a lane, each with the time since which it could be built.
-    pub(super) fn jobs_of(&self, lane: Lane) -> impl Iterator<Item = (Timestamp, JobId)> {
-        self.lanes[lane as usize].waiting.values().flatten().copied()
+        self.lanes.iter().filter_map(Turns::least).min().map(|(since, _)| since)
     }
 
     /// The number of jobs in a lane, for packages of a type from [`kind_of`].
     pub(super) fn count(&self, lane: Lane, kind: &str) -> usize {
-        self.lanes[lane as usize].waiting.get(kind).map_or(0, BTreeSet::len)
-    }
-}
-
-impl Turns {
-    fn take(&mut self) -> Option<(&'static str, (Timestamp, JobId))> {
-        let after = self.waiting.range::<str, _>((Bound::Excluded(self.last), Bound::Unbounded)).next();
-        let (kind, jobs) = after.or_else(|| self.waiting.first_key_value())?;
-        let (kind, job) = (*kind, *jobs.first()?);
-        self.last = kind;
-        self.remove(kind, job);
-        Some((kind, job))
-    }
-
-    fn remove(&mut self, kind: &str, job: (Timestamp, JobId)) {
-        if let Some(jobs) = self.waiting.get_mut(kind) {
-            jobs.remove(&job);
-            if jobs.is_empty() {
-                self.waiting.remove(kind);
-            }
-        }
+        self.lanes[lane as usize].count(kind)
     }
 }
 

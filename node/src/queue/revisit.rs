@@ -7,23 +7,13 @@ use quorate_proto::Timestamp;
 use quorate_proto::account::Account;
 use quorate_proto::result::Outcome;
 use quorate_proto::track_record::Weight;
+use quorate_schedule::pauses::{self, AGE_MAX, SEARCH_MAX, SEARCH_MIN, between};
 
 use super::{Pending, Retry};
-
-/// The shortest and the longest time between two searches. In between, it is the release's age.
-const PAUSE_MIN: Duration = Duration::from_mins(1);
-const PAUSE_MAX: Duration = Duration::from_hours(24);
-
-/// The pause for an accused release is this part of its age. So it gets the shortest one during the default grace time, and some 125
-/// searches in all.
-const ACCUSED_PART: u32 = 15;
 
 /// Each search for a downgraded release is a build. It gets the shortest pause during the default grace time, and then this part of its age.
 const DOWNGRADED_PART: u32 = 4;
 const GRACE: Duration = Duration::from_mins(15);
-
-/// The age at which the searches end.
-pub(super) const AGE_MAX: Duration = Duration::from_hours(14 * 24);
 
 /// A finding that a later commit can change.
 #[derive(Clone, Debug)]
@@ -35,6 +25,8 @@ pub struct Sourceless {
     accuses: bool,
     published_at: Option<Timestamp>,
     searched_at: Timestamp,
+    /// The repositories that may get the commit.
+    pub(crate) repositories: Vec<String>,
 }
 
 impl Sourceless {
@@ -50,12 +42,24 @@ impl Sourceless {
             accuses: account.is_some_and(|account| account.conclusion.accuses()),
             published_at: finding.registry.published_at,
             searched_at: finding.finished_at,
+            repositories: account.iter().flat_map(|account| account.repository.iter().chain(&account.named_repository)).cloned().collect(),
         })
     }
 
     /// Corrects the time of a search that was made while the clock was ahead. It would delay the next search, or end all searches.
     pub(crate) fn not_after(self, now: Timestamp) -> Self {
         Self { searched_at: self.searched_at.min(now), ..self }
+    }
+
+    /// Returns the same finding, as that of a search which has seen no change.
+    pub(crate) fn confirmed_at(&self, now: Timestamp) -> Self {
+        Self { searched_at: now, ..self.clone() }
+    }
+
+    /// Returns whether the release must be compared again even if its repository has not changed.
+    pub(crate) fn is_outdated(&self, job: &Pending, now: Timestamp) -> bool {
+        let published = self.published_at.unwrap_or(job.added);
+        pauses::is_full_search_due(between(published, now), between(published, self.searched_at))
     }
 
     /// The next search. There is none for an old release, for an ordered build, or for a local copy, which may be gone by then.
@@ -70,22 +74,12 @@ impl Sourceless {
         let published = self.published_at.filter(|at| *at <= self.searched_at).unwrap_or(added);
         let age = between(published, self.searched_at);
         let pause = if self.accuses || (self.is_urgent && age < GRACE) {
-            urgent_pause(age)
+            pauses::urgent(age)
         } else {
-            (if self.is_urgent { age / DOWNGRADED_PART } else { age }).clamp(PAUSE_MIN, PAUSE_MAX)
+            (if self.is_urgent { age / DOWNGRADED_PART } else { age }).clamp(SEARCH_MIN, SEARCH_MAX)
         };
         (age < AGE_MAX).then(|| self.searched_at.plus(pause))
     }
-}
-
-/// The pause before the next look at a release of this age, if an alert depends on it.
-pub(super) fn urgent_pause(age: Duration) -> Duration {
-    (age / ACCUSED_PART).clamp(PAUSE_MIN, PAUSE_MAX)
-}
-
-/// The whole seconds from one time to another, or zero if the other is earlier.
-pub(super) fn between(earlier: Timestamp, later: Timestamp) -> Duration {
-    Duration::from_secs(later.unix_seconds().saturating_sub(earlier.unix_seconds()).try_into().unwrap_or(0))
 }
 
 /// What a release lacks that a later push can bring. `None` if it lacks nothing.
@@ -110,8 +104,15 @@ mod tests {
     #[test]
     fn a_search_while_the_clock_was_a_year_ahead_is_repeated_soon() {
         let at = Timestamp::from_unix_seconds;
-        let found = Sourceless { found: "", is_urgent: true, accuses: true, published_at: Some(at(0)), searched_at: at(365 * 86_400) };
-        assert_eq!(found.not_after(at(10)).next(at(0)), Some(at(10).plus(PAUSE_MIN)));
+        let found = Sourceless {
+            found: "",
+            repositories: Vec::new(),
+            is_urgent: true,
+            accuses: true,
+            published_at: Some(at(0)),
+            searched_at: at(365 * 86_400),
+        };
+        assert_eq!(found.not_after(at(10)).next(at(0)), Some(at(10).plus(SEARCH_MIN)));
     }
 
     /// The minutes of all searches for a job that was added at minute 0.
@@ -119,7 +120,8 @@ mod tests {
         let at = |minute| Timestamp::from_unix_seconds(minute * 60);
         let (is_urgent, published_at) = (is_urgent(&Account { conclusion, ..Account::default() }), published_minute.map(at));
         let next = |last: &Timestamp| {
-            Sourceless { found: "", is_urgent, accuses: conclusion.accuses(), published_at, searched_at: *last }.next(at(0))
+            Sourceless { found: "", repositories: Vec::new(), is_urgent, accuses: conclusion.accuses(), published_at, searched_at: *last }
+                .next(at(0))
         };
         std::iter::successors(Some(at(0)), next).map(|time| time.unix_seconds() / 60).collect()
     }
@@ -141,8 +143,10 @@ mod tests {
     #[test]
     fn a_downgraded_release_is_built_again_less_often_after_its_grace_time() {
         let at = |minute: i64| Timestamp::from_unix_seconds(minute * 60);
-        let next =
-            |minute| Sourceless { found: "", is_urgent: true, accuses: false, published_at: None, searched_at: at(minute) }.next(at(0));
+        let next = |minute| {
+            Sourceless { found: "", repositories: Vec::new(), is_urgent: true, accuses: false, published_at: None, searched_at: at(minute) }
+                .next(at(0))
+        };
         assert_eq!([14, 20, 60].map(next), [15, 25, 75].map(|minute| Some(at(minute))));
     }
 

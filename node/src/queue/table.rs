@@ -17,9 +17,9 @@ use quorate_proto::{Digest, Timestamp};
 use quorate_tally::crew::{Release, Standby};
 use serde::de::DeserializeOwned;
 
+use super::changes::{Change, Unreported};
 use super::failures::RETRY;
 use super::jobs::CALLED_MAX;
-use super::triage::WAITING_MAX;
 use super::{
     Arrival, Claim, Completed, Counts, Failure, Hold, JobId, Jobs, Lane, Pending, Queue, QueueError, Retry, STAGED, Sourceless, State,
     Stored,
@@ -64,7 +64,7 @@ pub struct Table {
     unopened: Option<Settings>,
     queue: Queue,
     leases: Vec<(JobId, Weak<i64>)>,
-    arrivals: Vec<Arrival>,
+    unreported: Unreported,
     /// The second in which leases were renewed last.
     renewed: Option<Timestamp>,
     /// Names the table that was compared with the copies last.
@@ -89,27 +89,47 @@ impl Table {
     }
 
     /// Pauses a job, or gives it up if `retry` is an error. Returns whether the fence fits: a job without a claim has none.
-    fn rest(&self, job: Pending, fence: Option<i64>, retry: Result<Retry, Retry>) -> Result<bool, QueueError> {
+    fn rest(&mut self, job: Pending, fence: Option<i64>, retry: Result<Retry, Retry>) -> Result<bool, QueueError> {
         let (state, retry) = retry.map_or_else(|last| ("rejected", last), |retry| ("waiting", retry));
         let (due, text) = (SystemTime::from(retry.not_before), stored::encode(RETRY, &retry));
         let job = Pending { retry: Some(retry), ..job };
         let statement = "update quorate_jobs set state = $3, due = $4, since = $5, retry = $6, release = $7, fence = null, finding = null
             where id = $1 and fence is not distinct from $2";
         let (since, release) = (SystemTime::from(job.ticket().since), release_of(&job));
-        Ok(self.database.execute(statement, &[&job.id.bytes(), &fence, &state, &due, &since, &text, &release])? == 1)
+        let fits = self.database.execute(statement, &[&job.id.bytes(), &fence, &state, &due, &since, &text, &release])? == 1;
+        let job = Pending { state: State::Resting { until: job.turn() }, ..job };
+        if fits {
+            self.unreported.note(job.id, Some(&job).filter(|_| state == "waiting"));
+        }
+        Ok(fits)
     }
 
-    /// Notes the jobs in these rows as arrivals.
+    /// Reports the jobs in these rows. One that is claimed is reported when its lease ends.
     fn arrive(&mut self, rows: &[Row], now: Timestamp) {
-        self.arrivals.extend(rows.iter().filter_map(|row| Arrival::of(&pending(row, now)?, now)));
+        for job in rows.iter().filter_map(|row| pending(row, now)).filter(|job| job.state != State::Building) {
+            self.unreported.arrivals.extend(Arrival::of(&job, now).filter(|_| job.state == State::Ready));
+            self.unreported.note(job.id, Some(&job));
+        }
     }
 
-    /// Notes the jobs that were ready before the start, the newest first.
-    fn recall(&mut self, now: Timestamp) -> Result<(), QueueError> {
-        let statement = format!("select {COLUMNS} from quorate_jobs where state = 'ready' order by added desc limit {WAITING_MAX}");
-        let rows = self.database.with(Duration::from_mins(5), async |client| client.query_typed(&statement, &[]).await)?;
-        self.arrive(&rows, now);
+    /// Reports the present state of one job.
+    fn report(&mut self, id: JobId, now: Timestamp) -> Result<(), QueueError> {
+        let job = self.job(id, now)?;
+        self.unreported.note(id, job.as_ref().filter(|job| job.state != State::Building));
         Ok(())
+    }
+
+    /// Reports all waiting jobs, which is necessary whenever the table may have changed unseen.
+    fn recall(&mut self, now: Timestamp) -> Result<(), QueueError> {
+        let statement =
+            format!("select {COLUMNS} from quorate_jobs where state in ('ready', 'waiting') and id > $1 order by id limit 5000");
+        let mut after = Vec::<u8>::new();
+        loop {
+            let rows = self.database.query(&statement, &[&after])?;
+            self.arrive(&rows, now);
+            let Some(last) = rows.last() else { return Ok(()) };
+            after = last.get("id");
+        }
     }
 
     /// Keeps the lease in a row alive, for as long as the claim exists.
@@ -142,7 +162,7 @@ impl Jobs for Table {
     fn refresh(&mut self, now: Timestamp) -> Result<(), QueueError> {
         self.begin(now)?;
         if self.renewed != Some(now.whole_seconds()) {
-            self.make_whole()?;
+            self.make_whole(now)?;
             self.leases.retain(|(_, fence)| fence.strong_count() > 0);
             let (ids, fences): (Vec<_>, Vec<_>) =
                 self.leases.iter().filter_map(|(id, fence)| Some((id.bytes(), *fence.upgrade()?))).unzip();
@@ -182,20 +202,24 @@ impl Jobs for Table {
     }
 
     fn arrivals(&mut self) -> Vec<Arrival> {
-        std::mem::take(&mut self.arrivals)
+        std::mem::take(&mut self.unreported).arrivals
     }
 
     fn claim_early(&mut self, id: JobId, now: Timestamp) -> Result<Option<(Claim, Pending)>, QueueError> {
         let statement = format!("{CLAIM} where id = $2 and state = 'ready' returning {COLUMNS}, fence, {UNHURRIED}");
         let row = self.database.query(&statement, &[&SystemTime::from(now.plus(LEASE)), &id.bytes()])?.pop();
-        Ok(row.and_then(|row| Some(self.hold(&row, pending(&row, now)?))))
+        let claimed = row.and_then(|row| Some(self.hold(&row, pending(&row, now)?)));
+        if claimed.is_none() {
+            self.report(id, now)?;
+        }
+        Ok(claimed)
     }
 
-    fn give_back(&mut self, claim: &Claim, _now: Timestamp) -> Result<(), QueueError> {
+    fn give_back(&mut self, claim: &Claim, now: Timestamp) -> Result<(), QueueError> {
         let Hold::Lease(fence) = &claim.hold else { return Ok(()) };
         let statement = format!("update quorate_jobs set state = 'ready', fence = null where id = $1 and fence = $2 returning {UNHURRIED}");
         self.database.execute(&statement, &[&claim.id.bytes(), &**fence])?;
-        Ok(())
+        self.report(claim.id, now)
     }
 
     fn complete(&mut self, claim: &Claim, outcome: Result<&Finding, &Failure>, now: Timestamp) -> Result<Completed, QueueError> {
@@ -212,7 +236,7 @@ impl Jobs for Table {
                 (self.rest(job, Some(**fence), retry)?, completed)
             }
         };
-        Ok(if fits { completed } else { Completed::TooLate })
+        if fits { Ok(completed) } else { self.report(claim.id, now).map(|()| Completed::TooLate) }
     }
 
     fn stand_by(&mut self, claim: Claim, standby: Standby, until: Timestamp, now: Timestamp) -> Result<(), QueueError> {
@@ -241,13 +265,14 @@ impl Jobs for Table {
         Ok(rows.iter().filter_map(|row| Some((row.get::<_, SystemTime>(0).into(), id_of(row)?))).collect())
     }
 
-    fn staged(&mut self, id: JobId, _now: Timestamp) -> Result<Option<Finding>, QueueError> {
+    fn staged(&mut self, id: JobId, now: Timestamp) -> Result<Option<Finding>, QueueError> {
         let rows = self.database.query("select finding from quorate_jobs where id = $1 and state = 'built'", &[&id.bytes()])?;
         let Some(row) = rows.first() else { return Ok(None) };
         let finding = json(row, "finding");
         if finding.is_none() {
             tracing::warn!(job = %id, "staged outcome is damaged: building again");
             self.database.execute("update quorate_jobs set state = 'ready', finding = null where id = $1", &[&id.bytes()])?;
+            self.report(id, now)?;
         }
         Ok(finding)
     }
@@ -261,6 +286,7 @@ impl Jobs for Table {
     fn finish(&mut self, id: JobId) -> Result<(), QueueError> {
         super::remove(&self.copy_of(id))?;
         self.database.execute(&format!("delete from quorate_jobs where id = $1 returning {UNHURRIED}"), &[&id.bytes()])?;
+        self.unreported.note(id, None);
         Ok(())
     }
 
@@ -293,10 +319,12 @@ impl Jobs for Table {
         Ok(counts)
     }
 
-    fn waiting_from_feeds(&mut self) -> Result<Vec<(Timestamp, JobId)>, QueueError> {
-        let statement = "select added, id from quorate_jobs where lane = $1 and state in ('ready', 'waiting')";
-        let rows = self.database.query(statement, &[&(Lane::Feed as i16)])?;
-        Ok(rows.iter().filter_map(|row| Some((row.get::<_, SystemTime>(0).into(), id_of(row)?))).collect())
+    fn changes(&mut self) -> Vec<Change> {
+        std::mem::take(&mut self.unreported).changes
+    }
+
+    fn report_all_again(&mut self) {
+        self.incarnation = None;
     }
 
     fn forget_rejected_from_feeds(&mut self, count_max: usize) -> Result<(), QueueError> {

@@ -1,31 +1,19 @@
-//! Decides which waiting jobs are accounted for before their turn, and which builds go to the front. Pure.
-//!
-//! An account needs no build, and is enough to accuse most hijacked releases. Nothing here is stored: after a restart the jobs arrive
-//! again. A job that is left out loses nothing but time, because it arrives again when a builder is free for it.
+//! An order of comparisons for programs that use this library. It stays because it is public: the node uses [`quorate_schedule`].
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::time::Duration;
 
 use quorate_proto::Timestamp;
+use quorate_schedule::pauses::{AGE_MAX, NEW, after_failed_comparison, between};
 
-use super::revisit::{AGE_MAX, between, urgent_pause};
 use super::{JobId, Lane, Pending};
 
 /// Most jobs that wait for an account. Of more, the least urgent ones wait for their build.
-pub(super) const WAITING_MAX: usize = 16_384;
-
-/// Up to this age a release is new.
-const NEW: Duration = Duration::from_hours(1);
-
-/// The pause after an account that failed for a release that is only minutes old.
-const FIRST_PAUSE: Duration = Duration::from_secs(15);
+const WAITING_MAX: usize = 16_384;
 
 /// A job that has become ready, and deserves an account before its turn. The most urgent one is the least.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Arrival {
-    /// Whether no builder is waiting for the comparison.
-    can_wait: bool,
     is_older: bool,
     lane: Lane,
     /// When there was last something new to find: the upload, or the time of another search for the source.
@@ -54,15 +42,8 @@ impl Arrival {
         let released_at = job.released_at.or(is_wanted.then_some(job.added))?.min(job.added);
         let age = between(released_at, now);
         let is_older = age >= NEW || (job.released_at.is_none() && search.is_none());
-        let arrival =
-            Self { can_wait: true, is_older, lane: job.lane, since: Reverse(search.unwrap_or(released_at)), id: job.id, released_at };
+        let arrival = Self { is_older, lane: job.lane, since: Reverse(search.unwrap_or(released_at)), id: job.id, released_at };
         (job.job.way.is_usual() && age < AGE_MAX).then_some(arrival)
-    }
-
-    /// Returns the arrival of a job whose build could begin now, if it had been compared.
-    pub(crate) fn awaited(job: &Pending) -> Self {
-        let released_at = job.released_at.unwrap_or(job.added).min(job.added);
-        Self { can_wait: false, is_older: true, lane: job.lane, since: Reverse(job.added), id: job.id, released_at }
     }
 
     /// The job.
@@ -84,34 +65,14 @@ impl Triage {
         }
     }
 
-    /// Moves the ends of the pauses by a jump of the system clock.
-    pub(crate) fn move_pauses(&mut self, jump: crate::clock::Jump) {
-        self.resting = self.resting.iter().map(|(until, arrival)| (jump.adjust(*until), *arrival)).collect();
-    }
-
     /// Takes out the job whose account is next.
     ///
     /// An older release of a listed package waits until no account runs, so that a new one finds a free place. One from a change feed does
     /// not, because the node must catch up with the registry.
     pub fn next_account(&mut self) -> Option<Arrival> {
-        let yields = |job: &Arrival| job.can_wait && job.is_older && job.lane != Lane::Feed;
+        let yields = |job: &Arrival| job.is_older && job.lane != Lane::Feed;
         self.waiting.first().filter(|first| !yields(first) || self.running.is_empty())?;
         self.waiting.pop_first()
-    }
-
-    /// Returns whether any job waits for its account.
-    pub(crate) fn has_waiting(&self) -> bool {
-        !self.waiting.is_empty()
-    }
-
-    /// Returns whether any account is running.
-    pub(crate) fn has_running(&self) -> bool {
-        !self.running.is_empty()
-    }
-
-    /// Counts the running comparisons of requested and listed packages for which a builder is waiting.
-    pub(crate) fn awaited_count(&self) -> usize {
-        self.running.values().filter(|job| !job.can_wait && job.lane != Lane::Feed).count()
     }
 
     /// Notes that an account has begun.
@@ -127,11 +88,8 @@ impl Triage {
     /// Notes that an account has failed. That of a new release is tried again soon.
     pub fn fail(&mut self, id: JobId, now: Timestamp) {
         let Some(arrival) = self.running.remove(&id) else { return };
-        let age = between(arrival.released_at, now);
-        if age < NEW && self.resting.len() < WAITING_MAX {
-            let pause = if age < 8 * FIRST_PAUSE { FIRST_PAUSE } else { urgent_pause(age) };
-            self.resting.insert((now.plus(pause), arrival));
-        }
+        let pause = after_failed_comparison(between(arrival.released_at, now)).filter(|_| self.resting.len() < WAITING_MAX);
+        self.resting.extend(pause.map(|pause| (now.plus(pause), arrival)));
     }
 
     /// Puts the build of a job before all that wait for their turn.
@@ -187,21 +145,6 @@ mod tests {
         let mut triage = triage(&backlog.chain(expected.iter().rev().cloned()).collect::<Vec<_>>());
         let order: Vec<_> = std::iter::from_fn(|| triage.next_account()).map(Arrival::id).collect();
         assert_eq!(order, expected.map(|job| job.id));
-    }
-
-    #[test]
-    fn a_builder_waits_for_the_comparison_of_its_listed_package_until_that_ends_or_fails() {
-        let mut triage = Triage::default();
-        triage.begin(Arrival::of(&job("early", Lane::Watched, Some(0)), at(0)).unwrap());
-        let [asked, listed, feed] = [("asked", Lane::Asked), ("listed", Lane::Watched), ("feed", Lane::Feed)]
-            .map(|(name, lane)| Arrival::awaited(&job(name, lane, None)));
-        for arrival in [asked, listed, feed] {
-            triage.begin(arrival);
-        }
-        assert_eq!(triage.awaited_count(), 2);
-        triage.end(asked.id);
-        triage.fail(listed.id, at(1));
-        assert_eq!(triage.awaited_count(), 0);
     }
 
     #[test]

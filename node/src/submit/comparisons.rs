@@ -1,6 +1,7 @@
 //! Submits the journal of comparison attestations to the coordinator, and removes old segments once the log has them.
 //!
-//! A segment is submitted a second time just before it is removed, because the coordinator may have been restored from a backup since.
+//! Each request begins with the attestation that was acknowledged last. If the log takes that as new, the coordinator has been restored
+//! from a backup, and the whole journal is submitted again. A segment is also submitted once more just before it is removed.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -8,8 +9,8 @@ use std::time::Instant;
 
 use quorate_durable as durable;
 use quorate_gossip::store::reason::FUTURE;
-use quorate_proto::api::SubmitRequest;
 use quorate_proto::api::submit_outcome::Status;
+use quorate_proto::api::{SubmitOutcome, SubmitRequest};
 use quorate_proto::verified::FeedItem;
 use tokio::sync::Notify;
 use tokio::task::spawn_blocking;
@@ -29,6 +30,8 @@ pub(crate) struct ComparisonSubmitter {
     /// The batches that the coordinator has refused as being from the future, which they are while its clock is behind.
     too_early: Vec<Cursor>,
     retried_at: Instant,
+    /// The attestation that the log has acknowledged last.
+    acknowledged: Option<FeedItem>,
 }
 
 /// Why an attempt failed. The task tries again after each of these errors.
@@ -42,13 +45,16 @@ enum AttemptError {
     Refused(String),
     #[error("the coordinator's answer does not match the request")]
     Answer,
+    #[error("the log has lost some that it had acknowledged, so all are submitted again")]
+    Restored,
     #[error("the journal cannot be used: {0}")]
     Journal(#[from] std::io::Error),
 }
 
 /// The coordinator's answer to a batch.
 struct Answer {
-    logged: usize,
+    /// The position of the last attestation that the log has.
+    last_logged: Option<usize>,
     /// The reason for the first attestation that was refused.
     refusal: Option<String>,
 }
@@ -59,7 +65,16 @@ impl ComparisonSubmitter {
         // The file is only a hint. Without it everything is submitted again, and the coordinator answers `duplicate`.
         let segment = std::fs::read_to_string(hint_of(&journal)).ok().and_then(|text| text.trim_end().parse().ok());
         let next = Cursor { segment: journal.known_segment(segment), offset: 0 };
-        Self { journal, client: ComparisonsClient::new(link), signed, next, too_early: Vec::new(), retried_at: Instant::now() }
+        let acknowledged = journal.read(next).ok().flatten().filter(|_| next.segment > 0).and_then(|batch| batch.items.into_iter().next());
+        Self {
+            journal,
+            acknowledged,
+            client: ComparisonsClient::new(link),
+            signed,
+            next,
+            too_early: Vec::new(),
+            retried_at: Instant::now(),
+        }
     }
 
     /// Submits until it is dropped. An error is logged once, and not at every attempt.
@@ -90,12 +105,15 @@ impl ComparisonSubmitter {
 
     async fn catch_up(&mut self) -> Result<(), AttemptError> {
         if self.retried_at.elapsed() >= PAUSE_MAX {
+            self.submit(&[]).await?;
             self.retry_too_early().await?;
         }
         while let Some(batch) = self.read(self.next).await? {
-            match self.submit(&batch.items).await? {
+            let answer = self.submit(&batch.items).await?;
+            self.acknowledged = answer.last_logged.map(|place| batch.items[place].clone()).or(self.acknowledged.take());
+            match answer {
                 // The operator may not be enrolled yet, or the node's clock may be ahead.
-                Answer { logged: 0, refusal: Some(reason) } if self.read(batch.end).await?.is_none() => {
+                Answer { last_logged: None, refusal: Some(reason) } if self.read(batch.end).await?.is_none() => {
                     return Err(AttemptError::Refused(reason));
                 }
                 Answer { refusal: Some(reason), .. } => {
@@ -140,21 +158,29 @@ impl ComparisonSubmitter {
     }
 
     async fn submit(&mut self, items: &[FeedItem]) -> Result<Answer, AttemptError> {
-        if items.is_empty() {
-            return Ok(Answer { logged: 0, refusal: None });
+        let sent: Vec<_> = self.acknowledged.iter().chain(items).map(FeedItem::to_message).collect();
+        let count = sent.len();
+        if count == 0 {
+            return Ok(Answer { last_logged: None, refusal: None });
         }
-        let request = SubmitRequest { items: items.iter().map(FeedItem::to_message).collect() };
-        let outcomes = match self.client.submit(request).await {
+        let mut outcomes = match self.client.submit(SubmitRequest { items: sent }).await {
             Ok(response) => response.into_inner().outcomes,
             Err(status) if status.code() == tonic::Code::Unimplemented => return Err(AttemptError::NotOffered),
             Err(status) => return Err(AttemptError::Rpc(Box::new(status))),
         };
-        if outcomes.len() != items.len() {
+        if outcomes.len() != count {
             return Err(AttemptError::Answer);
         }
-        let (logged, refused): (Vec<_>, Vec<_>) =
-            outcomes.into_iter().partition(|outcome| matches!(outcome.status(), Status::Accepted | Status::Duplicate));
-        Ok(Answer { logged: logged.len(), refusal: refused.into_iter().next().map(|outcome| outcome.reason) })
+        if self.acknowledged.is_some() && outcomes.remove(0).status() == Status::Accepted {
+            self.next = Cursor::default();
+            self.acknowledged = None;
+            let hint = hint_of(&self.journal);
+            blocking(move || durable::found(std::fs::remove_file(hint))).await?;
+            return Err(AttemptError::Restored);
+        }
+        let is_logged = |outcome: &SubmitOutcome| matches!(outcome.status(), Status::Accepted | Status::Duplicate);
+        let last_logged = outcomes.iter().rposition(is_logged);
+        Ok(Answer { last_logged, refusal: outcomes.into_iter().find(|outcome| !is_logged(outcome)).map(|outcome| outcome.reason) })
     }
 
     async fn read(&self, cursor: Cursor) -> Result<Option<Batch>, AttemptError> {

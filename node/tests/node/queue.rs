@@ -1,11 +1,11 @@
 //! One suite for the queue in files and in PostgreSQL, and how jobs move between the two.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, SystemTime};
 
 use quorate_node::attest::Finding;
 use quorate_node::pipeline::Job;
-use quorate_node::queue::{Arrival, Claim, Completed, Failure, JobId, Jobs, Lane, Queue, QueueError, Sourceless};
+use quorate_node::queue::{Arrival, Change, Claim, Completed, Failure, JobId, Jobs, Lane, Queue, QueueError, Sourceless};
 use quorate_postgres::{Database, DatabaseError, Settings};
 use quorate_proto::Timestamp;
 use quorate_proto::result::Outcome;
@@ -196,13 +196,22 @@ fn giving_up(mut run: Run) {
     run.end(Err(&Failure::Temporary("registry".to_owned())));
     run.add("pypi/ready", Lane::Feed);
     run.add("pypi/listed", Lane::Watched);
-    let mut waiting = run.jobs.waiting_from_feeds().unwrap();
-    waiting.sort();
-    assert_eq!(waiting.len(), 2);
-    for (_, id) in waiting {
+    let [paused, ready, listed] = ["pypi/paused", "pypi/ready", "pypi/listed"].map(|name| JobId::of(&job(name)));
+    let readiness = |run: &mut Run| -> BTreeMap<_, _> {
+        let of_change = |change| match change {
+            Change::Waits(job) => (job.id, Some(job.is_ready)),
+            Change::Gone(id) => (id, None),
+        };
+        run.jobs.changes().into_iter().map(of_change).collect()
+    };
+    let expected = BTreeMap::from([(paused, Some(false)), (ready, Some(true)), (listed, Some(true))]);
+    assert_eq!(readiness(&mut run), expected);
+    run.restart();
+    assert_eq!(readiness(&mut run), expected);
+    for id in [paused, ready] {
         run.jobs.reject(id, "the queue is full".to_owned(), run.now).unwrap();
     }
-    assert_eq!(run.jobs.waiting_from_feeds().unwrap(), []);
+    assert_eq!(readiness(&mut run), [(paused, None), (ready, None)].into());
     run.jobs.forget_rejected_from_feeds(1).unwrap();
     assert_eq!(run.listed(), "listed ready, ready rejected");
 }

@@ -141,8 +141,10 @@ impl<'c> InForce<'c> {
     /// Returns whether a comparison was retracted, or its node's key revoked. A comparison has no position in a feed, so a revocation from
     /// any position excludes it.
     pub(crate) fn excludes_comparison(&self, comparison: &VerifiedComparison) -> bool {
-        self.policy.is_retracted(comparison.digest())
-            || self.retractions.contains_key(&(comparison.digest(), comparison.operator().into()))
+        let is_retracted =
+            |digest| self.policy.is_retracted(digest) || self.retractions.contains_key(&(digest, comparison.operator().into()));
+        is_retracted(comparison.digest())
+            || comparison.findings().restates.is_some_and(is_retracted)
             || self.is_node_revoked(comparison.operator(), comparison.node())
     }
 

@@ -68,6 +68,7 @@ mod state;
 pub mod summary;
 pub mod verdict;
 mod version;
+pub mod word;
 
 pub use attribute::Attribute;
 pub use ballot::{Ballot, Vote};

@@ -29,7 +29,7 @@ pub(crate) const EDGES: &[(&str, &[&str])] = &[
         ],
     ),
     ("quorate-provenance", &["quorate-proto"]),
-    ("quorate-publishers", &["quorate-proto"]),
+    ("quorate-publishers", &["quorate-tally", "quorate-proto"]),
     ("quorate-registries", &["quorate-programs", "quorate-proto", "quorate-durable", "quorate-lockfile", "quorate-provenance"]),
     ("quorate-images", &["quorate-programs", "quorate-proto", "quorate-lockfile", "quorate-registries"]),
     ("quorate-projects", &["quorate-programs", "quorate-proto", "quorate-lockfile"]),
@@ -93,6 +93,7 @@ pub(crate) const EDGES: &[(&str, &[&str])] = &[
     (
         "quorate-node",
         &[
+            "quorate-schedule",
             "quorate-projects",
             "quorate-programs",
             "quorate-publishers",
@@ -137,7 +138,7 @@ pub(crate) const EDGES: &[(&str, &[&str])] = &[
             "quorate-traces",
         ],
     ),
-    ("quorate-verify", &["quorate-proto", "quorate-lockfile", "quorate-report", "quorate-tally", "quorate-tlog"]),
+    ("quorate-verify", &["quorate-durable", "quorate-proto", "quorate-lockfile", "quorate-report", "quorate-tally", "quorate-tlog"]),
     (
         "quorate-gate",
         &[
@@ -176,9 +177,10 @@ pub(crate) const EDGES: &[(&str, &[&str])] = &[
             "quorate-registries",
         ],
     ),
+    ("quorate-schedule", &["quorate-proto"]),
     ("quorate-devnet", &["quorate-proto"]),
     ("quorate-tests", &["quorate-proto"]),
     ("quorate-gate-clients", &["quorate-proto", "quorate-tally"]),
     ("quorate-hosts", &["quorate-proto", "quorate-devnet", "quorate-tests"]),
-    ("quorate-sim", &["quorate-proto", "quorate-tally", "quorate-tlog", "quorate-gossip", "quorate-tests"]),
+    ("quorate-sim", &["quorate-proto", "quorate-schedule", "quorate-tally", "quorate-tlog", "quorate-gossip", "quorate-tests"]),
 ];

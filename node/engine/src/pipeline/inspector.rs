@@ -2,8 +2,8 @@
 
 use quorate_inspect::git::Forges;
 use quorate_inspect::inspector::upgrade::Upgrade;
-use quorate_proto::Purl;
 use quorate_proto::result::Source;
+use quorate_proto::{Digest, Purl};
 
 use super::{Engine, RebuildError};
 
@@ -17,6 +17,11 @@ impl Engine {
     /// Replaces the new repositories that reviewers have accepted, each with its package. Releases that name one are searched for there.
     pub fn accept_moves(&self, moves: Vec<(Purl, String)>) {
         self.inspector.accept_moves(moves);
+    }
+
+    /// Returns a digest of the current branches and tags of a package's repositories, or `None` if one of them cannot be listed.
+    pub async fn refs_digest(&self, package: &Purl, repositories: &[String]) -> Option<Digest> {
+        self.inspector.refs_digest(package, repositories).await
     }
 
     /// Compares `source`, the commit of `package`, with that of the version `from`. Returns `None` if one of the two has no commit.

@@ -1,7 +1,4 @@
 //! Hands jobs out to the node itself and to its workers, and stores what comes back.
-//!
-//! A package is compared with its source before it is built, in a place that no build occupies. Builds then run in this order: flagged
-//! releases, requested and listed packages, releases with unchecked changes, and the other releases from change feeds.
 
 use std::io;
 use std::sync::Arc;
@@ -14,20 +11,21 @@ use quorate_proto::Timestamp;
 use quorate_proto::account::Account;
 use quorate_registries::cache::Cache;
 use quorate_registries::cache::memory::MemoryFolder;
+use quorate_schedule::{BuildNeed, Builders};
 use tokio::time::Instant;
 
+use super::comparing::need_after;
+use super::searches::Search;
 use super::{Work, now};
+use crate::comparisons::Ranking;
 use crate::config::Config;
 use crate::daemon::DaemonError;
 use crate::daemon::builds::{Builds, examine, failure};
 use crate::farm::{ACCOUNTS_MAX, Assignment, Builder, Delivery, Places, Remembered, Settled, Stage, Task};
-use crate::queue::{Arrival, BuildNeed, Claim, Completed, Failure, Lane, Pending};
+use crate::queue::{Claim, Completed, Failure, JobId, Lane, Pending, Sourceless};
 
 /// How long one round takes jobs from the queue. Thousands in a row may be the share of others.
 const CLAIMING_MAX: Duration = Duration::from_millis(100);
-
-/// The most jobs that one round passes over in search of a build.
-const PASSED_OVER_MAX: usize = 64;
 
 /// A job that is out for an account or a build.
 pub(super) struct Out {
@@ -36,10 +34,33 @@ pub(super) struct Out {
     awaited_source: bool,
     /// The job's turn if it is out for a comparison, and `None` if it is out for a build.
     compared_in: Option<Timestamp>,
-    /// Whether its build gives way to an urgent one: nobody has asked for it, and nothing speaks against the release.
-    can_give_way: bool,
+    is_from_feed: bool,
+    /// Set if the refs of its repository are listed before it is compared.
+    search: Option<Search>,
     /// The fence of its lease, while the node itself builds it.
     own_build: Option<u64>,
+}
+
+impl Out {
+    fn unchanged_search(&self) -> Option<&Search> {
+        self.search.as_ref().filter(|search| search.is_unchanged())
+    }
+
+    /// Returns how urgent the build is after this comparison. After a search, it is urgent only if the commit has appeared.
+    fn need(&self, settled: &Settled) -> BuildNeed {
+        let has_commit = |account: &Account| account.commit.is_some() && !account.awaits_commit();
+        match &settled.delivery.outcome {
+            Ok(finding) if self.awaited_source && finding.account.as_deref().is_some_and(has_commit) => BuildNeed::Flagged,
+            Ok(_) if self.awaited_source && settled.is_undecided => BuildNeed::UncheckedChanges,
+            _ => need_after(&settled.delivery),
+        }
+    }
+
+    /// Returns the finding if a search for a release from a change feed was in vain, so that no build follows.
+    fn still_sourceless(&self, settled: &Settled) -> Option<Sourceless> {
+        let compared = settled.delivery.outcome.as_ref().ok().filter(|_| self.is_from_feed && self.awaited_source && settled.is_undecided);
+        self.unchanged_search().map(|search| search.finding.clone()).or_else(|| Sourceless::of(compared?))
+    }
 }
 
 impl Work {
@@ -58,109 +79,41 @@ impl Work {
 
     /// Claims jobs for as long as there is a free place for a build, and then for an account.
     pub(super) async fn hand_out(&mut self, config: &Config) -> Result<(), DaemonError> {
-        self.triage.add(self.jobs.arrivals(), now());
         for stage in [Stage::Build, Stage::Account] {
             let began = Instant::now();
             loop {
                 self.begin_own(stage, config);
-                if began.elapsed() > CLAIMING_MAX || !(self.has_room(stage, config) || self.farm.wants_job(stage)) {
-                    break;
+                let is_wanted = began.elapsed() <= CLAIMING_MAX && (self.has_room(stage, config) || self.farm.wants_job(stage));
+                let Some(id) = is_wanted.then(|| self.next_job(stage, config)).flatten() else { break };
+                if let Some((claim, job)) = self.jobs.claim_early(id, now()).inspect_err(|_| self.scheduler.put_back(id))?
+                    && let Some(claim) = self.unless_shared(claim, &job).await?
+                {
+                    self.offer(claim, &job, stage, config);
                 }
-                let goes_on = match stage {
-                    Stage::Account => self.offer_account(config).await?,
-                    Stage::Build => self.offer_build(config).await?,
-                };
-                if !goes_on {
-                    break;
-                }
-            }
-            while let Some(claim) = self.passed_over.pop() {
-                self.jobs.give_back(&claim, now())?;
             }
         }
         Ok(())
     }
 
-    /// Returns false if no job waits for an account.
-    async fn offer_account(&mut self, config: &Config) -> Result<bool, DaemonError> {
-        let Some(arrival) = self.triage.next_account() else { return Ok(false) };
-        let claimed = self.jobs.claim_early(arrival.id(), now()).inspect_err(|_| self.triage.add(vec![arrival], now()))?;
-        let Some((claim, job)) = claimed else { return Ok(true) };
-        if self.comparing.order.is_compared(&job) {
-            self.jobs.give_back(&claim, now())?;
-        } else if let Some(claim) = self.unless_shared(claim, &job).await?
-            && self.offer(claim, &job, Stage::Account, config)
-        {
-            self.triage.begin(arrival);
+    fn next_job(&mut self, stage: Stage, config: &Config) -> Option<JobId> {
+        if stage == Stage::Account {
+            return self.comparing.has_room().then(|| self.scheduler.next_comparison(now()))?;
         }
-        Ok(true)
+        let is_comparing = self.claims.values().any(|out| out.compared_in.is_some());
+        let has_comparer = config.build.jobs > 0 || is_comparing || self.farm.wants_job(Stage::Account);
+        let free = if self.farm.wants_job(Stage::Build) { usize::MAX } else { config.build.jobs.saturating_sub(self.builds.count()) };
+        let next = self.scheduler.next_build(Builders { free, can_compare: has_comparer && self.comparing.has_room() });
+        if has_comparer { next } else { next.or_else(|| self.scheduler.next_build_without_comparison()) }
     }
 
-    /// Returns false if no build can begin now.
-    async fn offer_build(&mut self, config: &Config) -> Result<bool, DaemonError> {
-        let urgent = self.triage.next_build();
-        let claimed = match urgent {
-            Some(id) => self.jobs.claim_early(id, now()).inspect_err(|_| self.triage.hurry(id))?,
-            None => self.jobs.claim(now())?,
-        };
-        let Some((claim, job)) = claimed else { return Ok(urgent.is_some()) };
-        if urgent.is_some() || job.lane != Lane::Feed {
-            return self.offer_once_compared(claim, &job, config).await;
+    fn offer(&mut self, claim: Claim, job: &Pending, stage: Stage, config: &Config) {
+        let is_from_feed = job.lane == Lane::Feed;
+        let mut search = self.searches.get(&job.id).filter(|_| is_from_feed && stage == Stage::Account).cloned();
+        if let Some(search) = search.as_mut().filter(|search| search.finding.is_outdated(job, now())) {
+            search.compared_refs = None;
         }
-        if (self.triage.has_waiting() && self.can_compare(config)) || self.are_free_places_kept(config) {
-            self.jobs.give_back(&claim, now())?;
-            return Ok(false);
-        }
-        if !self.comparing.order.is_preferred(&job)
-            && let Some(preferred) = self.comparing.order.next_preferred()
-        {
-            self.jobs.give_back(&claim, now())?;
-            drop(claim);
-            let Some((claim, job)) = self.jobs.claim_early(preferred, now())? else { return Ok(true) };
-            return self.offer_once_compared(claim, &job, config).await;
-        }
-        self.offer_once_compared(claim, &job, config).await
-    }
-
-    /// Offers a job for its build, or has it compared first. Returns false if the builder should wait for that.
-    async fn offer_once_compared(&mut self, claim: Claim, job: &Pending, config: &Config) -> Result<bool, DaemonError> {
-        let Some(claim) = self.unless_shared(claim, job).await? else { return Ok(true) };
-        if !self.comparing.order.awaits_comparison(job) || !self.can_compare(config) {
-            self.offer(claim, job, Stage::Build, config);
-            return Ok(true);
-        }
-        // A search for a missing source rarely leads to a build, so the builder does not wait for it.
-        let search = Arrival::of(job, now()).filter(|_| job.awaits_source());
-        self.triage.add(vec![search.unwrap_or_else(|| Arrival::awaited(job))], now());
-        self.passed_over.push(claim);
-        Ok(search.is_some() && self.passed_over.len() < PASSED_OVER_MAX)
-    }
-
-    /// Returns whether every free place is kept for a requested or listed package. Such a job is out of the line while it is compared,
-    /// so a job from a change feed would overtake it. Each keeps only one place, because a comparison can take long.
-    fn are_free_places_kept(&self, config: &Config) -> bool {
-        self.builds.count() + self.triage.awaited_count() >= config.build.jobs && !self.farm.wants_job(Stage::Build)
-    }
-
-    /// Returns whether the node or one of its workers makes comparisons. Otherwise no build may wait for one.
-    fn can_compare(&self, config: &Config) -> bool {
-        config.build.jobs > 0 || self.triage.has_running() || self.farm.wants_job(Stage::Account)
-    }
-
-    /// Returns whether the job is out now.
-    fn offer(&mut self, claim: Claim, job: &Pending, stage: Stage, config: &Config) -> bool {
-        let is_flagged = self.comparing.order.latest(job.id).is_some_and(|ranking| ranking.need == BuildNeed::Flagged);
-        let out = Out {
-            claim,
-            awaited_source: job.awaits_source(),
-            compared_in: (stage == Stage::Account).then(|| job.turn()),
-            can_give_way: job.lane == Lane::Feed && !is_flagged && !job.awaits_source(),
-            own_build: None,
-        };
-        // A restart of the database may have undone a claim whose build still runs.
-        if self.claims.insert(job.id, out).is_some() {
-            return false;
-        }
+        let compared_in = (stage == Stage::Account).then(|| job.turn());
+        self.claims.insert(job.id, Out { claim, awaited_source: job.awaits_source(), compared_in, is_from_feed, search, own_build: None });
         match with_memory(config, &job.job, |places: &Places<'_>| Ok((places.read()?, places.read_tags()?))) {
             Ok((Remembered { precedent, origin }, tags)) => {
                 let (moves, signers, debian) = (self.moves.known(), self.moves.signers(), self.moves.debian());
@@ -173,7 +126,6 @@ impl Work {
                 self.ended.push_back(Settled { id: job.id, job: job.job.clone(), builder: None, is_undecided: false, delivery });
             }
         }
-        true
     }
 
     /// A node that builds nothing makes no accounts either, so that its key stays away from published files.
@@ -200,56 +152,84 @@ impl Work {
             if let Some(out) = self.claims.get_mut(&id).filter(|_| stage == Stage::Build) {
                 out.own_build = Some(fence);
             }
+            let search = self.claims.get(&id).and_then(|out| out.search.clone()).filter(|_| stage == Stage::Account);
             self.running(stage).begin(fence, async move {
                 let engine = match engines.with(&task.assignment.debian).await {
                     Ok(engine) => engine,
                     Err(error) => return Delivery::of(Err(failure(error))),
                 };
+                if let Some(search) = search {
+                    search.list(&engine, &task.job().package).await;
+                    if search.is_unchanged() {
+                        return Delivery::of(Err(Failure::Temporary("the repository has not changed".to_owned())));
+                    }
+                }
                 engine.accept_moves(moves.current().await);
                 examine(&engine, &task.assignment, stage, cache_bytes_max).await
             });
         }
     }
 
-    /// Stores what has come back. After an error the rest waits for the next round.
-    pub(super) fn take_in(&mut self, config: &Config) -> Result<(), DaemonError> {
-        self.ended.extend(self.farm.settled());
-        while let Some(settled) = self.ended.pop_front() {
-            let turn = self.claims.get(&settled.id).and_then(|out| out.compared_in);
-            let need = turn.map(|turn| self.comparing.take(settled.id, turn, &settled.delivery));
-            let stored = if settled.is_undecided { self.give_back(&settled, need, config) } else { self.store(&settled, config) };
-            if stored.is_err() {
-                self.ended.push_front(settled);
-                return stored;
+    /// Takes the outcomes from the builders, and queues their comparisons for signing.
+    pub(super) fn collect(&mut self) {
+        for settled in self.farm.settled() {
+            if let Some(out) = self.claims.get(&settled.id).filter(|out| out.unchanged_search().is_none())
+                && let Some(turn) = out.compared_in
+            {
+                let need = out.need(&settled);
+                self.scheduler.compared(settled.id, need, now());
+                if let Some((artifact, findings)) = settled.delivery.compared() {
+                    self.comparing.add(Ranking { job: settled.id, turn, need }, artifact, findings);
+                }
             }
-            self.triage.end(settled.id);
-            self.claims.remove(&settled.id);
+            self.ended.push_back(settled);
+        }
+    }
+
+    /// Stores the collected outcomes. After an error the rest waits for the next round.
+    ///
+    /// A job from a change feed waits until its comparison is in the journal, so that neither a crash nor a full queue can lose that.
+    pub(super) fn take_in(&mut self, config: &Config) -> Result<(), DaemonError> {
+        for _ in 0..self.ended.len() {
+            let Some(settled) = self.ended.pop_front() else { break };
+            let is_from_feed = self.claims.get(&settled.id).is_some_and(|out| out.is_from_feed);
+            if is_from_feed && self.comparing.is_unsigned(settled.id) {
+                self.ended.push_back(settled);
+            } else if let Err(error) = self.settle(&settled, config) {
+                self.ended.push_front(settled);
+                return Err(error);
+            } else {
+                self.claims.remove(&settled.id);
+            }
         }
         Ok(())
     }
 
-    /// Leaves a job to its build. A failed account does not count as a failure of the job, because a build has further sources.
-    fn give_back(&mut self, settled: &Settled, need: Option<BuildNeed>, config: &Config) -> Result<(), DaemonError> {
+    fn settle(&mut self, settled: &Settled, config: &Config) -> Result<(), DaemonError> {
         let id = settled.id;
-        let Some(Out { claim, awaited_source, .. }) = self.claims.get(&id) else { return Ok(()) };
-        self.jobs.give_back(claim, now())?;
-        match &settled.delivery.outcome {
+        let Some(out) = self.claims.get(&id) else { return Ok(()) };
+        let outcome = &settled.delivery.outcome;
+        if let Some(finding) = out.still_sourceless(settled) {
+            tracing::info!(package = %settled.job.package, compared = outcome.is_ok(), "the release's source has not appeared");
+            self.jobs.give_back(&out.claim, now())?;
+            self.claims.remove(&id);
+            return self.search_again(id, finding, Some(now()));
+        }
+        // A listed package is built after a failed comparison too, because a build has further sources.
+        if !settled.is_undecided || (outcome.is_err() && out.is_from_feed) {
+            return self.store(settled, config);
+        }
+        self.jobs.give_back(&out.claim, now())?;
+        let is_urgent = out.need(settled) == BuildNeed::Flagged;
+        match outcome {
             Ok(finding) => {
-                let has_commit = |account: &Account| account.commit.is_some() && !account.awaits_commit();
-                let is_urgent =
-                    if *awaited_source { finding.account.as_deref().is_some_and(has_commit) } else { need == Some(BuildNeed::Flagged) };
-                tracing::info!(artifact = %finding.file, job = %id, is_urgent, "the source comparison calls for a rebuild");
-                if is_urgent {
-                    self.triage.hurry(id);
-                    self.make_room(config)?;
-                }
+                tracing::info!(artifact = %finding.file, job = %id, is_urgent, "the release is compared, and waits for its rebuild");
             }
             Err(failure) => {
                 tracing::info!(job = %id, reason = failure.reason(), "the source comparison gave no result; the job keeps its place");
-                self.triage.fail(id, now());
             }
         }
-        Ok(())
+        if is_urgent { self.make_room(config) } else { Ok(()) }
     }
 
     /// Stops the newest build that can give way, if an urgent one has no place. An alert or its withdrawal may depend on the urgent one,
@@ -258,13 +238,11 @@ impl Work {
         if self.has_room(Stage::Build, config) || self.farm.wants_job(Stage::Build) {
             return Ok(());
         }
-        let builds = self.claims.iter().filter(|(_, out)| out.can_give_way).filter_map(|(id, out)| Some((out.own_build?, *id)));
+        let builds =
+            self.claims.iter().filter(|(id, _)| self.scheduler.may_interrupt(**id)).filter_map(|(id, out)| Some((out.own_build?, *id)));
         let Some((fence, id)) = builds.max().filter(|(fence, _)| self.farm.withdraw(*fence)) else { return Ok(()) };
         tracing::info!(job = %id, "a build gives way to an urgent one, and is repeated later");
         self.builds.abort(fence);
-        if let Some(ranking) = self.comparing.order.latest(id) {
-            self.comparing.order.note(ranking);
-        }
         if let Some(out) = self.claims.remove(&id) {
             self.jobs.give_back(&out.claim, now())?;
         }
@@ -291,7 +269,7 @@ impl Work {
             (Err(failure), Completed::Postponed(until)) => {
                 self.results.job_postponed();
                 let reason = failure.reason();
-                tracing::warn!(job = %id, %until, reason, "rebuild failed for a reason outside of the release; it will be tried again");
+                tracing::warn!(job = %id, %until, reason, "the job failed for a reason outside of the release; it will be tried again");
             }
             (Err(Failure::Denied(reason)), _) => {
                 tracing::error!(job = %id, reason, "registry has not had the file as it should for a day, so the job is rejected");

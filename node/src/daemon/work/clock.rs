@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use quorate_proto::Timestamp;
 
 use crate::clock::Reading;
-use crate::queue::{Jobs, QueueError, Triage};
+use crate::queue::{Jobs, QueueError};
 
 /// How often the time is stored. After a restart with an earlier clock, a pause is longer by up to this, plus the downtime.
 const STORE_EVERY: Duration = Duration::from_mins(1);
@@ -30,10 +30,9 @@ impl QueueClock {
     }
 
     /// Moves the pauses by the jump since the last call, if there was one. After an error, the next call tries again.
-    pub(super) fn follow(&mut self, jobs: &mut dyn Jobs, triage: &mut Triage, reading: Reading) -> Result<(), QueueError> {
+    pub(super) fn follow(&mut self, jobs: &mut dyn Jobs, reading: Reading) -> Result<(), QueueError> {
         if let Some(jump) = reading.jump_since(self.reference) {
             jobs.move_pauses(jump.seconds, jump.now)?;
-            triage.move_pauses(jump);
             tracing::warn!(seconds = jump.seconds, "the system clock has jumped; pauses keep their length");
             self.reference = reading;
             self.stored_at = None;
@@ -73,7 +72,7 @@ mod tests {
             let before = Reading { wall: at(0), monotonic: Instant::now() };
             let mut jobs = queue.run(None, at(0)).unwrap();
             let mut clock = QueueClock::open(dir.path(), before);
-            clock.follow(&mut *jobs, &mut Triage::default(), before).unwrap();
+            clock.follow(&mut *jobs, before).unwrap();
             let (claim, _) = jobs.claim(at(0)).unwrap().unwrap();
             let failure = Failure::Temporary("status 503".to_owned());
             assert_eq!(jobs.complete(&claim, Err(&failure), at(0)).unwrap(), Completed::Postponed(at(30)));
@@ -84,7 +83,7 @@ mod tests {
                 jobs = queue.run(None, after.wall).unwrap();
                 clock = QueueClock::open(dir.path(), after);
             }
-            clock.follow(&mut *jobs, &mut Triage::default(), after).unwrap();
+            clock.follow(&mut *jobs, after).unwrap();
             for (seconds, is_ready) in [(29, false), (30, true)] {
                 jobs.refresh(at(jump + seconds)).unwrap();
                 assert_eq!(jobs.claim(at(jump + seconds)).unwrap().is_some(), is_ready, "{jump} {restarts}");

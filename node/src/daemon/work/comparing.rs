@@ -1,43 +1,39 @@
-//! Signs and publishes source comparisons, ranks the builds that follow them, and keeps the queue within its limit.
+//! Signs and publishes source comparisons.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
-use std::time::Duration;
 
-use quorate_proto::source_comparison::{ComparisonFindings, ComparisonSigner, VerifiedComparison};
-use quorate_proto::{ArtifactId, Digest, Timestamp};
+use quorate_proto::account::Effect;
+use quorate_proto::source_comparison::{CodeStatus, ComparedFiles, ComparisonFindings, ComparisonSigner, VerifiedComparison};
+use quorate_proto::{ArtifactId, Digest};
+use quorate_schedule::BuildNeed;
 use quorate_tally::comparisons::ComparisonAnswer;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
 use super::{WARN_EVERY, Work, now};
-use crate::attest::builder;
-use crate::comparisons::{Journal, Record, gist};
+use crate::attest::{Finding, builder};
+use crate::comparisons::{Journal, Ranking, Record, gist};
 use crate::daemon::DaemonError;
 use crate::farm::{Delivery, is_suspicious};
-use crate::queue::{BuildNeed, BuildOrder, FEED_JOBS_MAX, JobId, Ranking};
+use crate::queue::JobId;
 
-/// The most comparisons that wait while the node may not sign. Beyond that, the oldest are not signed.
-const UNSIGNED_MAX: usize = 4096;
-/// How often the length of the queue is checked.
-const LIMIT_EVERY: Duration = Duration::from_secs(10);
-/// The most builds that one round gives up, so that a very long queue from an earlier release does not stall the node.
-const GIVEN_UP_AT_ONCE: usize = 200;
-const QUEUE_IS_FULL: &str = "the node gave up this build, because its queue was full; `quorate-node enqueue` requests it again";
+/// No comparison begins while this many wait for their signature.
+const UNSIGNED_MAX: usize = 128;
 
 /// The state of the node's comparisons.
 pub(in crate::daemon) struct Comparing {
     journal: Journal,
     /// Notified of new attestations in the journal.
     signed: Arc<Notify>,
-    pub(super) order: BuildOrder,
+    /// Whether a coordinator takes the attestations, so that a full journal gets room again.
+    is_submitted: bool,
     unsigned: VecDeque<Unsigned>,
-    /// When the length of the queue is checked next.
-    limit_due: Instant,
     warned_at: Option<Instant>,
 }
 
 /// A comparison that waits for its signature.
+#[derive(Clone)]
 struct Unsigned {
     ranking: Ranking,
     gist: Digest,
@@ -45,35 +41,43 @@ struct Unsigned {
     findings: ComparisonFindings,
 }
 
+/// Returns how much a rebuild could add to a comparison.
+pub(super) fn need_after(delivery: &Delivery) -> BuildNeed {
+    let has_changes = |findings: &ComparisonFindings| findings.account.changes.iter().any(|change| change.effect != Effect::Data);
+    match (&delivery.outcome, delivery.compared()) {
+        (Err(_), _) => BuildNeed::Unknown,
+        (Ok(finding), _) if is_suspicious(finding) => BuildNeed::Flagged,
+        (Ok(_), Some((_, findings))) if findings.is_flagged() => BuildNeed::Flagged,
+        (Ok(_), Some((_, findings))) if findings.is_checked() || !has_changes(&findings) => BuildNeed::Optional,
+        // Without findings, as for a Debian package, all of the code is unchecked.
+        (Ok(_), _) => BuildNeed::UncheckedChanges,
+    }
+}
+
+/// Restates a rebuild as a comparison, so that a reader from whom the rebuild is withheld still learns whether it `objects`.
+pub(super) fn restated(finding: &Finding, objects: bool) -> ComparisonFindings {
+    let files = ComparedFiles::new(if objects { CodeStatus::Unexplained } else { CodeStatus::Unchecked });
+    let mut findings = ComparisonFindings::new(finding.registry.clone(), finding.account.as_deref().cloned().unwrap_or_default(), files);
+    findings.source.clone_from(&finding.source);
+    findings
+}
+
 impl Comparing {
-    /// `rankings` are those of the jobs in the journal, so that a restart does not compare them again.
-    pub(in crate::daemon) fn new(journal: Journal, rankings: Vec<Ranking>, signed: Arc<Notify>) -> Self {
-        let mut order = BuildOrder::default();
-        for ranking in rankings {
-            order.note(ranking);
-        }
-        Self { journal, signed, order, unsigned: VecDeque::new(), limit_due: Instant::now(), warned_at: None }
+    pub(in crate::daemon) fn new(journal: Journal, is_submitted: bool, signed: Arc<Notify>) -> Self {
+        Self { journal, signed, is_submitted, unsigned: VecDeque::new(), warned_at: None }
     }
 
-    /// Records what a job's comparison in `turn` has found, and queues it for signing unless the journal already says the same.
-    pub(super) fn take(&mut self, job: JobId, turn: Timestamp, delivery: &Delivery) -> BuildNeed {
-        let compared = delivery.compared();
-        let need = match (&delivery.outcome, &compared) {
-            (Err(_), _) => BuildNeed::Unknown,
-            (Ok(finding), _) if is_suspicious(finding) => BuildNeed::Flagged,
-            (Ok(_), Some((_, findings))) => BuildNeed::of(findings),
-            // Without a comparison, as for a Debian package, all of the code is unchecked.
-            (Ok(_), None) => BuildNeed::UncheckedChanges,
-        };
-        let ranking = Ranking { job, turn, need };
-        self.order.note(ranking);
-        if let Some((artifact, findings)) = compared {
-            if self.unsigned.len() == UNSIGNED_MAX {
-                self.unsigned.pop_front();
-            }
-            self.unsigned.push_back(Unsigned { ranking, gist: gist(&artifact, &findings), artifact, findings });
-        }
-        need
+    /// Queues a comparison for signing.
+    pub(super) fn add(&mut self, ranking: Ranking, artifact: ArtifactId, findings: ComparisonFindings) {
+        self.unsigned.push_back(Unsigned { ranking, gist: gist(&artifact, &findings), artifact, findings });
+    }
+
+    pub(super) fn is_unsigned(&self, job: JobId) -> bool {
+        self.unsigned.iter().any(|unsigned| unsigned.ranking.job == job)
+    }
+
+    pub(super) fn has_room(&self) -> bool {
+        self.unsigned.len() < UNSIGNED_MAX
     }
 
     fn warn(&mut self, reason: &str) {
@@ -88,66 +92,49 @@ impl Work {
     /// Signs the comparisons that wait, stores them in the journal, and publishes them. Rebuilds go on if the journal fails.
     pub(super) async fn sign_comparisons(&mut self) -> Result<(), DaemonError> {
         self.results.journal_has(self.comparing.journal.size_bytes());
-        while let Some(unsigned) = self.comparing.unsigned.front() {
-            let now = now().whole_seconds();
-            if self.comparing.journal.has(unsigned.ranking.job, unsigned.gist) {
-                self.comparing.unsigned.pop_front();
-                continue;
-            }
-            if self.comparing.journal.is_full() {
-                self.comparing.warn("the journal is full of comparisons that no log has: check `coordinator.submit`");
-                break;
-            }
-            let Some(certificate) = self.certificate(now) else { break };
-            let Some(unsigned) = self.comparing.unsigned.pop_front() else { break };
-            self.sign_comparison(unsigned, &certificate, now).await?;
+        while let Some(unsigned) = self.comparing.unsigned.front().cloned()
+            && self.sign_comparison(unsigned).await?
+        {
+            self.comparing.unsigned.pop_front();
         }
         Ok(())
     }
 
-    async fn sign_comparison(&mut self, unsigned: Unsigned, certificate: &[u8], now: Timestamp) -> Result<(), DaemonError> {
+    /// Returns false if the comparison must be tried again later.
+    async fn sign_comparison(&mut self, unsigned: Unsigned) -> Result<bool, DaemonError> {
         let Unsigned { ranking, gist, artifact, findings } = unsigned;
+        let file = artifact.clone();
+        // A comparison cannot see what the rebuild has found, so it must not replace that finding.
+        let is_overruled = !findings.is_flagged() && self.on_feeds(move |feeds| Ok(feeds.rebuild_objects_to(&file))).await?;
+        if is_overruled || self.comparing.journal.has(ranking.job, gist) {
+            return Ok(true);
+        }
+        if self.comparing.journal.is_full() {
+            self.comparing.warn("the journal is full of comparisons that no log has: check `coordinator.submit`");
+            return Ok(!self.comparing.is_submitted);
+        }
+        let now = now().whole_seconds();
+        let Some(certificate) = self.certificate(now) else { return Ok(false) };
         let answer = ComparisonAnswer::of(&findings).name();
         let operator = self.identity.operator();
         let envelope = ComparisonSigner::new(self.identity.key(), operator, &builder(), now).sign(&artifact, findings);
         let text = |envelope: &[u8]| String::from_utf8_lossy(envelope).into_owned();
-        let record = Record { ranking, gist, certificate: text(certificate), envelope: text(envelope.bytes()) };
+        let record = Record { ranking, gist, certificate: text(&certificate), envelope: text(envelope.bytes()) };
         let item = record.item();
         // A publisher or a worker can cause findings that no peer accepts, and such an attestation would stay in the journal forever.
         if let Err(error) = VerifiedComparison::verify_item(&item, &[operator].into()) {
             tracing::error!(package = %artifact.slot.package, error = &error as &dyn std::error::Error, "a comparison is not valid");
-            return Ok(());
+            return Ok(true);
         }
         let journal = self.comparing.journal.clone();
         if let Err(error) = tokio::task::spawn_blocking(move || journal.append(&record)).await.map_err(|_| DaemonError::Task)? {
             self.comparing.warn(&format!("the journal cannot be written: {error}"));
-            return Ok(());
+            return Ok(false);
         }
         tracing::info!(artifact = %artifact.slot.file, package = %artifact.slot.package, answer, "comparison signed");
         self.results.count_comparison(answer);
         self.mesh.publish_comparison(&item);
         self.comparing.signed.notify_one();
-        Ok(())
-    }
-
-    /// Gives up the least needed builds if too many jobs from change feeds wait. Listed and requested packages are never given up.
-    pub(super) fn limit_queue(&mut self) -> Result<(), DaemonError> {
-        if Instant::now() < self.comparing.limit_due {
-            return Ok(());
-        }
-        let surplus = self.comparing.order.surplus(self.jobs.waiting_from_feeds()?, FEED_JOBS_MAX);
-        let builds = surplus.len().min(GIVEN_UP_AT_ONCE);
-        for job in &surplus[..builds] {
-            self.jobs.reject(*job, QUEUE_IS_FULL.to_owned(), now())?;
-            self.results.build_given_up();
-        }
-        if builds > 0 {
-            tracing::info!(builds, "gave up builds, because the queue is full: `quorate-node queue --state rejected` lists them");
-        }
-        self.jobs.forget_rejected_from_feeds(FEED_JOBS_MAX)?;
-        if builds == surplus.len() {
-            self.comparing.limit_due = Instant::now() + LIMIT_EVERY;
-        }
-        Ok(())
+        Ok(true)
     }
 }

@@ -114,14 +114,13 @@ fn waiting_jobs_from_feeds_can_be_given_up_and_only_the_latest_are_remembered() 
     let (ready, _) = queue.enqueue(&job("pkg:pypi/ready@1"), Lane::Feed).unwrap();
     let (listed, _) = queue.enqueue(&job("pkg:pypi/listed@1"), Lane::Watched).unwrap();
     let mut backlog = Backlog::open(queue.clone(), at(0)).unwrap();
-    let waiting: BTreeSet<_> = backlog.waiting_from_feeds().unwrap().into_iter().map(|(_, id)| id).collect();
-    assert_eq!(waiting, [paused, ready].into());
+    assert_eq!(backlog.changes().len(), 3);
 
     for id in [paused, ready, listed] {
         backlog.reject(id, "the queue is full".to_owned(), at(0)).unwrap();
     }
     assert_eq!(["ready", "waiting", "rejected"].map(|state| number(&backlog, state)), [0, 0, 3]);
-    assert_eq!(backlog.waiting_from_feeds().unwrap(), []);
+    assert!(matches!(backlog.changes()[..], [Change::Gone(_), Change::Gone(_), Change::Gone(_)]));
 
     let mut restarted = Backlog::open(queue.clone(), at(0)).unwrap();
     restarted.forget_rejected_from_feeds(1).unwrap();

@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
 use quorate_durable as durable;
-use quorate_proto::Digest;
+use quorate_proto::{Digest, Timestamp};
 
 use super::{Table, id_of};
 use crate::queue::{JobId, QueueError, remove};
@@ -29,10 +29,11 @@ const ROUNDING: Duration = Duration::from_millis(1);
 
 impl Table {
     /// Compares the table with the copies, unless it is still the one that was compared last.
-    pub(super) fn make_whole(&mut self) -> Result<(), QueueError> {
+    pub(super) fn make_whole(&mut self, now: Timestamp) -> Result<(), QueueError> {
         let incarnation = self.database.query(INCARNATION, &[])?.first().map(|row| row.get(0));
         if incarnation != self.incarnation {
             self.compare()?;
+            self.recall(now)?;
             self.incarnation = incarnation;
         }
         Ok(())

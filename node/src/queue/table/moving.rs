@@ -9,7 +9,7 @@ use quorate_proto::Timestamp;
 use quorate_proto::format::Format;
 use serde::{Deserialize, Serialize};
 
-use super::{COLUMNS, RETRY, SCHEMA, Table, release_of};
+use super::{COLUMNS, RETRY, SCHEMA, Table, Unreported, release_of};
 use crate::queue::{Arrival, JOB, Jobs as _, Pending, Queue, QueueError, State, Stored, extension, read, read_json, remove};
 use crate::stored;
 
@@ -40,8 +40,7 @@ impl Table {
             return Ok(());
         };
         self.database.create(SCHEMA)?;
-        self.make_whole()?;
-        self.recall(now)?;
+        self.make_whole(now)?;
         let path = pointer_path(&self.queue);
         durable::replace(&path, &stored::encode(POINTER, &Pointer { postgres })).map_err(|source| QueueError::Io { path, source })?;
         self.unopened = None;
@@ -61,7 +60,7 @@ impl Table {
             unopened: None,
             queue,
             leases: Vec::new(),
-            arrivals: Vec::new(),
+            unreported: Unreported::default(),
             renewed: None,
             incarnation: None,
             turns,
@@ -109,13 +108,14 @@ impl Table {
         let (state, finding) = (job.state.name(), read(&self.queue.path(job.id, "staged"))?);
         self.database
             .execute(statement, &[&id, &text, &lane, &ticket.kind, &state, &added, &since, &due, &release_of(job), &retry, &finding])?;
-        self.arrivals.extend(Arrival::of(job, now));
+        self.unreported.arrivals.extend(Arrival::of(job, now));
+        self.unreported.note(job.id, Some(job));
         Ok(true)
     }
 
     /// Moves all jobs back into the files. After a crash it goes on from there.
     pub(in crate::queue) fn close(mut self, now: Timestamp) -> Result<(), QueueError> {
-        self.make_whole()?;
+        self.make_whole(now)?;
         let mut jobs = self.all(now)?;
         tracing::info!(jobs = jobs.len(), "the configuration has no database any more: moving its jobs back into files");
         jobs.sort_by_key(|job| job.added);

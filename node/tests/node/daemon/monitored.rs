@@ -3,6 +3,9 @@
 use std::io::{Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
 
+use quorate_node::pipeline::Job;
+use quorate_node::queue::{Lane, Queue};
+use quorate_proto::PackageType;
 use quorate_proto::certificate::NodeCertificate;
 use quorate_tests::services::Postgres;
 
@@ -262,4 +265,31 @@ fn jobs_are_listed_in_the_order_in_which_they_will_run() {
     assert_eq!(modes.collect::<BTreeSet<_>>(), [0o644].into());
     assert!(node.jobs(&["d@1"]).starts_with("ready"));
     assert_eq!(run(&["queue", "--dir", text(node.dir.path())]).status.code(), Some(2), "not a node's folder");
+}
+
+#[test]
+fn a_node_that_cannot_keep_up_says_so_and_pauses_its_watch_until_there_is_room() {
+    let node = Node::new(&[]);
+    let feeds = crate::watch::feeds::Feeds::start();
+    let watch =
+        format!("[watch]\nfeeds = ['cargo']\nevery_seconds = 1\n[registry.cargo]\nindex_url = '{}'\n", feeds.registry(PackageType::Cargo));
+    let idle = "[build]\njobs = 0\n[workers]\nlisten = '127.0.0.1:0'\n[monitoring]\nlisten = '127.0.0.1:0'\n";
+    append(&node.path("node.toml"), &format!("{idle}{watch}"));
+    let child = node.start_ready();
+    let queue = Queue::open(&node.path("data")).unwrap();
+    let enqueue = |number: u32, lane| queue.enqueue(&Job::of(format!("pkg:cargo/old@1.0.{number}").parse().unwrap()), lane).unwrap();
+    for number in 0..20_000 {
+        enqueue(number, Lane::Feed);
+    }
+    let uncompared = || node.figure("quorate_node_feed_jobs{list=\"uncompared\"}");
+    until("a full list", || uncompared() == Some(20_000));
+    assert!(node.get("/readyz", "*/*").1.contains("behind its registries: 20000 releases"));
+    assert_eq!((node.get("/healthz", "*/*").0, node.figure("quorate_node_problem{part=\"backlog\"}")), (200, Some(1)));
+
+    feeds.announce("pkg:cargo/demo@1.0.0", "");
+    std::thread::sleep(std::time::Duration::from_secs(5));
+    assert_eq!(uncompared(), Some(20_000));
+    enqueue(0, Lane::Asked);
+    until("the new release", || node.figure("quorate_node_jobs{state=\"ready\"}") == Some(20_001));
+    assert_eq!(terminate(child), 0);
 }

@@ -67,6 +67,15 @@ enum Found<F> {
 }
 
 impl Inspector {
+    /// Returns a digest of the current branches and tags of a package's repositories, or `None` if one of them cannot be listed.
+    pub async fn refs_digest(&self, package: &Purl, repositories: &[String]) -> Option<quorate_proto::Digest> {
+        let mut refs = String::new();
+        for address in repositories {
+            refs += &self.scope(package).run(Box::pin(self.services.git.current_refs(address, &self.services.cache))).await.ok()?;
+        }
+        Some(quorate_proto::Digest::of(refs.as_bytes()))
+    }
+
     /// Creates an inspector that remembers earlier releases in the cache. It makes no request yet.
     pub fn new(services: Services) -> Result<Self, InspectError> {
         services.git.admit_forges();

@@ -23,7 +23,8 @@ pub use fetch::{fetch, fetch_if_newer, fetch_with_own_key};
 pub use findings::Findings;
 pub use folder_url::{FolderUrl, UrlError};
 pub use publication::{Publication, Run};
-pub use write::{index_page, is_finding, publish};
+pub use quorate_tally::word::is_finding;
+pub use write::{index_page, publish};
 
 /// The name of the file in a publisher's folder.
 pub const FILE_NAME: &str = "attestations.txt";

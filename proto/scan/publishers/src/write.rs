@@ -6,7 +6,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use quorate_proto::account::Conclusion;
 use quorate_proto::certificate::NodeCertificate;
 use quorate_proto::commitment::answer_digest;
 use quorate_proto::declaration::{Declaration, Retraction, VerifiedDeclaration};
@@ -15,9 +14,9 @@ use quorate_proto::feed::FeedHead;
 use quorate_proto::result::{Outcome, RESULT_ENVELOPE_BYTES_MAX, RebuildResult};
 use quorate_proto::statement::Statement;
 use quorate_proto::statement::Subject;
-use quorate_proto::track_record::Weight;
 use quorate_proto::verified::VerifiedStatement;
 use quorate_proto::{Digest, OperatorId, SecretKey, Timestamp};
+use quorate_tally::word::is_finding;
 
 use crate::error::WriteError;
 use crate::findings::Findings;
@@ -49,15 +48,6 @@ pub fn publish(
     };
     let file = [Header::sign(&entries, root, signed_at), entries].concat();
     Publication::read(file, Expected { key: Some(root.operator_id()), seen: None, now: signed_at }).map_err(WriteError::Unreadable)
-}
-
-/// Returns whether a result speaks against its release. A publisher keeps such a result even if it no longer uses the package.
-pub fn is_finding(result: &RebuildResult) -> bool {
-    let differs = matches!(result.outcome, Outcome::Different { .. });
-    result.account.as_deref().map_or(differs, |account| {
-        let is_held = account.conclusion == Conclusion::TooDifferent || account.departure() == Some(Weight::Downgraded);
-        account.conclusion.accuses() || is_held || (differs && account.conclusion.admits_a_match())
-    })
 }
 
 /// The keys and the time of a run.

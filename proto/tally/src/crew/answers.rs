@@ -3,7 +3,7 @@
 use std::collections::btree_map::Range;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use quorate_proto::result::{Outcome, RebuildResult};
+use quorate_proto::result::RebuildResult;
 use quorate_proto::verified::VerifiedStatement;
 use quorate_proto::{ArtifactId, Digest, FileName, NodeId, OperatorId, Purl};
 
@@ -11,6 +11,7 @@ use crate::assessor::ResultView;
 use crate::ballot::Ballot;
 use crate::policy::Policy;
 use crate::version::TallyVersion;
+use crate::word::objects;
 
 /// Most files and disputed releases that are remembered, some 500 bytes each. The oldest release is forgotten whole, and then counts
 /// as unanswered.
@@ -75,8 +76,7 @@ impl Answers {
         }
         let says = (artifact.digest, result.outcome.reproduces());
         let first = self.files.entry((release, name_of(&artifact.slot.file))).or_insert_with(|| Agreement { says, words: Vec::new() });
-        let accuses = result.account.as_ref().is_some_and(|account| account.conclusion.accuses());
-        if accuses || matches!(result.outcome, Outcome::Different { .. }) || first.says != says {
+        if objects(&result.outcome, result.account.as_deref()) || first.says != says {
             self.forget(release);
             self.disputed.insert(release);
         } else {

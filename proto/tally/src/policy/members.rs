@@ -71,12 +71,13 @@ impl Policy {
         Ok(if has_returns { Self::parse(&text.replace("\r\n", "\n").replace('\n', "\r\n")) } else { Self::parse(text) }?)
     }
 
-    /// Whether two policies have the same rules, whatever their operators and joins are.
+    /// Whether two policies have the same rules, whatever their operators, joins and advisories are.
     pub fn has_rules_of(&self, other: &Self) -> bool {
         let [own, other] = [self, other].map(|policy| {
             let mut keys = keys(&policy.text);
             keys.remove("operator");
             keys.remove("join");
+            keys.remove("advisory");
             // A join raises version 5 to 6, which gives the same verdicts.
             if matches!(policy.version, 5 | 6) {
                 keys.remove("version");

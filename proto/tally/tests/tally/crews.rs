@@ -3,12 +3,13 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use quorate_proto::account::Conclusion;
 use quorate_proto::result::{Outcome, SourceKind};
 use quorate_proto::verified::VerifiedStatement;
 use quorate_proto::{ArtifactId, Digest, OperatorId, Purl};
 use quorate_tally::Policy;
 use quorate_tally::crew::{Answers, DISSENT_WITHIN, Duty, Release, Sharing, Standby};
-use quorate_tests::accounts::policy_v5;
+use quorate_tests::accounts::{account, policy_v5};
 use quorate_tests::{Member, artifact, different, equivalent, failed, identical, policy};
 
 const DEADLINE: Duration = Duration::from_mins(20);
@@ -137,4 +138,14 @@ fn others_stand_by_only_for_results_that_the_policy_counts() {
     assert_eq!([2, 3].map(|count| is_settled(&revoked, count, identical(&file), SourceKind::Git)), [false, true]);
     // A match with the publisher's own upload verifies nothing, so it takes a whole crew, as failures do.
     assert_eq!([2, 4].map(|count| is_settled("", count, identical(&file), SourceKind::SourceDistribution)), [false, true]);
+}
+
+#[test]
+fn a_difference_calls_everybody_only_if_it_is_a_vote_against_the_file() {
+    let file = artifact("a", "1", b"a");
+    for (conclusion, is_dissent) in [(Conclusion::TooDifferent, false), (Conclusion::UnexplainedCode, true)] {
+        let mut answers = Answers::default();
+        answers.saw(&file, &Member::new(1).accounted(&file, different("other", "a.py"), account(conclusion, &[])));
+        assert_eq!(answers.is_disputed(Release::of(&file.slot.package)), is_dissent);
+    }
 }

@@ -71,7 +71,7 @@ async fn everything_is_compared_first_and_the_order_of_builds_survives_a_restart
     for (line, release) in builds.iter().zip(["demo@1.3", "demo@1.4", "demo@1.2", "demo@1.1"]) {
         assert!(line.contains(release), "{builds:#?}");
     }
-    assert!(!read(&machine, "alpha.log").contains("comparison signed"), "the journal has them already");
+    assert!(!read(&machine, "alpha.log").contains("account begins"), "the journal has the comparisons already");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -118,4 +118,63 @@ async fn a_build_that_nobody_asked_for_gives_way_to_a_flagged_release_and_is_rep
     }
     let log = read(&machine, "alpha.log");
     assert!(log.contains("build ended artifact=demo-1.3") && !log.contains("will be tried again"), "{log}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_rebuild_that_objects_is_signed_as_a_comparison_which_no_later_comparison_takes_back() {
+    let folder = tempfile::tempdir().unwrap();
+    let mut index = Index::new(Vec::new());
+    let generated = ("demo/tables.py", "TABLE = 1\n");
+    for (version, days, added) in [("1.0", 29, ""), ("1.2", 0, "print('not reviewed')\n")] {
+        let mut files = source("example", version, &[generated]);
+        files.retain(|(path, _)| path != generated.0);
+        committed(&folder.path().join("demo"), &files, days + 1);
+        git(&folder.path().join("demo"), &["tag", &format!("v{version}")]);
+        let published = wheel("example", version, &[generated, (generated.0, added)]);
+        index.add(&format!("demo-{version}-{PURE}.whl"), &ago(days), Answer::Bytes(published));
+    }
+    let machine = Machine::with(folder, index.start().await);
+    machine.run("quorate-node", &format!("setup --yes --dir alpha --name alpha --no-start {}", machine.mirror())).await;
+    let _node = Ending(start(&machine, "quorate-node", "alpha", "run --config alpha/node.toml"));
+    for builds in [1, 2] {
+        enqueue(&machine, "alpha", "demo@1.2", Lane::Asked);
+        lines_about(&machine, "build ended", builds).await;
+        let is_done = async || machine.run("quorate-node", "queue --dir alpha/data --format json").await.out.is_empty().then_some(());
+        until(&machine, "the job stays", is_done).await;
+    }
+    let signed = lines_about(&machine, "comparison signed", 1).await;
+    let answers: Vec<_> = signed.iter().filter_map(|line| line.split('"').nth(1)).collect();
+    assert_eq!(answers, ["unchecked", "flagged"], "{}", read(&machine, "alpha.log"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_restored_coordinator_gets_the_comparisons_that_it_had_acknowledged() {
+    let machine = machine().await;
+    let shell = |script: &str| {
+        assert!(std::process::Command::new("sh").args(["-c", script]).current_dir(machine.path("c")).status().unwrap().success());
+    };
+    let restart = || Ending(start(&machine, "quorate-coordinator", "c", "run --config c/coordinator.toml"));
+    let (coordinator, address) = machine.coordinator_under(|policy| policy).await;
+    let network = Network { machine: &machine, address, client: reqwest::Client::builder().no_proxy().build().unwrap() };
+    ready(&machine, "c").await;
+    let join = machine.invitation().await;
+    machine.run("quorate-node", &format!("setup --yes --first none --dir alpha --name alpha --no-start {join} {}", machine.mirror())).await;
+    until(&machine, "no policy", async || (network.consumer("policy init").await.0 == Some(0)).then_some(())).await;
+    drop(Ending(coordinator));
+    // A peer would show the restored coordinator its longer log, and it would then refuse to go on.
+    shell("cp -a data backup && sed -i '/^\\[mesh\\]/,/^$/d' coordinator.toml");
+
+    let coordinator = restart();
+    enqueue(&machine, "alpha", "slow@1.0", Lane::Asked);
+    let _node = Ending(start(&machine, "quorate-node", "alpha", "run --config alpha/node.toml"));
+    until(&machine, "no build", async || blocked_file(&machine).await).await;
+    enqueue(&machine, "alpha", "demo@1.1", Lane::Feed);
+    let is_logged = async || (network.consumer("scan pypi:demo@1.1").await.0 == Some(0)).then_some(());
+    until(&machine, "the log lacks the comparison", is_logged).await;
+    drop(coordinator);
+
+    shell("rm -r data && mv backup data");
+    let _coordinator = restart();
+    enqueue(&machine, "alpha", "demo@1.4", Lane::Feed);
+    until(&machine, "the restored log lacks the comparison", is_logged).await;
 }

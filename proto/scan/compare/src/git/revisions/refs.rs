@@ -26,6 +26,11 @@ pub(crate) enum Reach {
 }
 
 impl GitAccess {
+    /// Lists the branches and tags that the repository at `address` has now.
+    pub(crate) async fn current_refs(&self, address: &str, cache: &Cache) -> Result<String, ResolveError> {
+        Ok(self.find(address, Age::OfJob, cache).await?.references().await?)
+    }
+
     /// Opens the repository at `address` with a listing that was fetched since the current job began. An older one could hide a move.
     pub(crate) async fn current_revisions(&self, address: &str, cache: &Cache) -> Result<Revisions, ResolveError> {
         let target = self.find(address, Age::OfJob, cache).await.inspect(Target::note_use)?;

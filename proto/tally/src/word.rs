@@ -1,8 +1,8 @@
-//! Decides whether another result about a file adds to what the own feed says. Pure.
+//! Decides whether another result about a file replaces its signer's earlier one, and which results are findings.
 
 use quorate_proto::account::{Account, Conclusion};
 use quorate_proto::commitment::answer_digest;
-use quorate_proto::result::{Assist, Outcome};
+use quorate_proto::result::{Assist, Outcome, RebuildResult};
 use quorate_proto::track_record::Weight;
 use quorate_proto::{ArtifactId, Digest};
 
@@ -17,7 +17,10 @@ pub struct Word {
     /// As a commitment binds it.
     pub outcome: Digest,
     is_built: bool,
-    pub(super) reproduces: bool,
+    /// Whether the rebuild matches the file.
+    pub reproduces: bool,
+    /// Whether the file was rebuilt, and the result [`objects`] to it.
+    pub rebuild_objects: bool,
     conclusion: Option<Conclusion>,
     /// The weight of the heaviest departure.
     weight: Option<Weight>,
@@ -42,11 +45,24 @@ struct Basis {
 
 /// What the own feed says about a file.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Said {
+pub struct Said {
     /// The last vote, with what was ordered about the last build.
-    pub(super) last: Word,
+    pub last: Word,
     /// The number of results.
-    pub(super) times: u32,
+    pub times: u32,
+}
+
+/// Returns whether a result is a vote against its file. A difference that only leaves the file unverified is none.
+pub fn objects(outcome: &Outcome, account: Option<&Account>) -> bool {
+    let differs = matches!(outcome, Outcome::Different { .. });
+    account.map_or(differs, |account| account.conclusion.accuses() || (differs && account.conclusion.admits_a_match()))
+}
+
+/// Returns whether a result fails or holds its release. Publishers and readers keep such a result until it is replaced or retracted.
+pub fn is_finding(result: &RebuildResult) -> bool {
+    let account = result.account.as_deref();
+    let holds = |account: &Account| account.conclusion == Conclusion::TooDifferent || account.departure() == Some(Weight::Downgraded);
+    objects(&result.outcome, account) || account.is_some_and(holds)
 }
 
 impl Basis {
@@ -82,6 +98,7 @@ impl Word {
             outcome: answer_digest(artifact.digest, outcome, account),
             is_built: outcome.rebuilt().is_some(),
             reproduces: outcome.reproduces(),
+            rebuild_objects: outcome.rebuilt().is_some() && objects(outcome, account),
             conclusion,
             weight: account.and_then(Account::departure),
             awaits_commit: account.is_some_and(Account::awaits_commit),
@@ -97,17 +114,18 @@ impl Word {
         last.weight == Some(Weight::Downgraded) && is_milder && !self.basis.is_as_firm_as(last.basis)
     }
 
-    pub(super) fn is_ordered(self) -> bool {
+    /// Whether somebody has ordered the way of its build.
+    pub fn is_ordered(self) -> bool {
         self.ordered.is_some()
     }
 
     /// Whether it accuses or downgrades the file, or reports a rebuild that differs from it.
-    pub(super) fn is_flagged(self) -> bool {
+    pub fn is_flagged(self) -> bool {
         self.conclusion.is_some_and(Conclusion::accuses) || self.weight == Some(Weight::Downgraded) || (self.is_built && !self.reproduces)
     }
 
     /// A digest that is the same for results that say the same about this artifact.
-    pub(super) fn digest(self, artifact: &ArtifactId) -> Digest {
+    pub fn digest(self, artifact: &ArtifactId) -> Digest {
         let said = (artifact, self.outcome, self.conclusion, self.weight, self.awaits_commit);
         Digest::of(&serde_json::to_vec(&said).expect("names and digests always serialise"))
     }
@@ -120,7 +138,7 @@ impl Word {
     /// Whether it says more than the feed.
     ///
     /// A build in a way that was ordered confirms the last word or says nothing. So whoever orders one changes no vote.
-    pub(super) fn adds_to(self, said: Option<Said>) -> bool {
+    pub fn adds_to(self, said: Option<Said>) -> bool {
         let Some(Said { last, times }) = said else { return self.ordered.is_none() };
         if self.ordered.is_some() {
             return self.reproduces && last.reproduces && self.ordered != last.ordered && times < CONFIRMED_MAX;
@@ -147,7 +165,7 @@ impl Word {
     }
 
     /// What the feed says once it has this word too.
-    pub(super) fn after(self, said: Option<Said>) -> Said {
+    pub fn after(self, said: Option<Said>) -> Said {
         match said {
             None => Said { last: self, times: 1 },
             Some(Said { last, times }) if self.ordered.is_some() => Said { last: Self { ordered: self.ordered, ..last }, times: times + 1 },

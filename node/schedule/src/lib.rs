@@ -1,0 +1,17 @@
+//! Decides what a node compares and builds next, what it gives up, and when it stops reading its change feeds.
+//!
+//! This crate does no I/O and reads no clock, so the simulator runs the same [`Scheduler`] as a node. See "The scheduler" in
+//! `docs/spec/feed.md`.
+//!
+//! This crate is internal: see "Libraries" in `CONTRIBUTING.md`.
+#![cfg_attr(doc, doc(hidden))]
+
+mod entry;
+mod job;
+pub mod pauses;
+mod scheduler;
+mod turns;
+
+pub use job::{BuildNeed, Comparison, Job, Lane, List, Pause};
+pub use scheduler::{Builders, Load, Scheduler};
+pub use turns::Turns;

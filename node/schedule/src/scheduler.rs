@@ -1,0 +1,227 @@
+//! Keeps all jobs sorted by the rules of `entry`, and hands them out.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use quorate_proto::{Digest, Timestamp};
+
+use crate::entry::{Entry, Position, Priority, Urgency, Worth, rank, released_at};
+use crate::job::{BuildNeed, Job, Lane, List, Pause};
+use crate::pauses::{self, NEW, between};
+use crate::turns::Turns;
+
+/// The most comparisons that run in the background. A machine has four places.
+const BACKGROUND_MAX: usize = 3;
+
+/// The order of a node's work. It stores nothing: after a restart, the queue [announces](Self::add) its jobs again.
+#[derive(Debug)]
+pub struct Scheduler<Id> {
+    entries: BTreeMap<Id, Entry<Id>>,
+    comparisons: BTreeSet<(Urgency, Id)>,
+    builds: BTreeMap<Priority, Turns<(Position, Id)>>,
+    lists: [BTreeSet<(Worth, Id)>; List::ALL.len()],
+    /// The comparisons that are running.
+    running: BTreeMap<Id, Urgency>,
+    /// The failed comparisons of listed packages, by the end of their pause.
+    repeats: BTreeSet<(Timestamp, Id)>,
+    /// The comparisons from before the restart whose jobs have not been announced.
+    recalled: BTreeMap<Id, (Timestamp, BuildNeed)>,
+    beacon: Option<Digest>,
+}
+
+/// The builders that ask for a job.
+#[derive(Clone, Copy, Debug)]
+pub struct Builders {
+    /// How many of them are free.
+    pub free: usize,
+    /// Whether comparisons are being made. Otherwise no build waits for one.
+    pub can_compare: bool,
+}
+
+/// How far a node is behind its change feeds.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Load {
+    lengths: [usize; List::ALL.len()],
+    /// The longest time that a job has waited for its first comparison.
+    pub delay: Duration,
+}
+
+impl Load {
+    /// Counts the jobs in a list.
+    pub const fn length(&self, list: List) -> usize {
+        self.lengths[list as usize]
+    }
+
+    /// Returns whether the watches must wait before they queue more releases.
+    pub const fn pauses_watch(&self) -> bool {
+        self.length(List::Uncompared) >= List::Uncompared.limit()
+    }
+
+    /// Returns whether the node's operator should know.
+    pub fn is_behind(&self) -> bool {
+        self.delay > NEW || self.length(List::Uncompared) >= List::Uncompared.limit() / 2
+    }
+}
+
+impl<Id: Copy + Ord + AsRef<[u8]>> Scheduler<Id> {
+    /// `signed` has the job, the turn and the outcome of each comparison from before the start, the oldest first.
+    pub fn new(signed: impl IntoIterator<Item = (Id, Timestamp, BuildNeed)>) -> Self {
+        Self {
+            entries: BTreeMap::new(),
+            comparisons: BTreeSet::new(),
+            builds: BTreeMap::new(),
+            lists: Default::default(),
+            running: BTreeMap::new(),
+            repeats: BTreeSet::new(),
+            recalled: signed.into_iter().map(|(id, turn, need)| (id, (turn, need))).collect(),
+            beacon: None,
+        }
+    }
+
+    /// Takes in a job that is new, has changed, or has come back.
+    pub fn add(&mut self, job: Job<Id>, now: Timestamp) {
+        self.running.remove(&job.id);
+        let compared = self.take(job.id).and_then(|entry| entry.compared).or_else(|| self.recalled.remove(&job.id));
+        let entry = Entry { job, compared, urgency: None, rank: None, is_out: false };
+        self.put(Entry { urgency: Urgency::of(&job, now).filter(|_| entry.need().is_none()), ..entry });
+    }
+
+    /// Forgets a job that is done or was given up.
+    pub fn remove(&mut self, id: Id) {
+        self.running.remove(&id);
+        self.take(id);
+    }
+
+    /// Undoes the handing out of a job.
+    pub fn put_back(&mut self, id: Id) {
+        self.running.remove(&id);
+        self.update(id, |entry| entry.is_out = false);
+    }
+
+    /// Orders the builds by the network's current beacon, which an uploader cannot know a day ahead.
+    pub fn set_beacon(&mut self, beacon: Option<Digest>) {
+        if std::mem::replace(&mut self.beacon, beacon) != beacon {
+            for id in self.entries.keys().copied().collect::<Vec<_>>() {
+                self.update(id, |entry| entry.rank = None);
+            }
+        }
+    }
+
+    /// Hands out the next job to compare.
+    pub fn next_comparison(&mut self, now: Timestamp) -> Option<Id> {
+        // No pause is that long, so the clock has been set back.
+        let is_due = |(until, _): &(Timestamp, Id)| *until <= now || between(now, *until) > pauses::urgent(NEW);
+        for (_, id) in self.repeats.extract_if(.., is_due).collect::<Vec<_>>() {
+            self.update(id, |entry| entry.urgency = entry.urgency.or_else(|| Urgency::of(&entry.job, now)));
+        }
+        let &(urgency, id) = self.comparisons.first()?;
+        if urgency.is_background() && self.running.values().filter(|other| other.is_background()).count() >= BACKGROUND_MAX {
+            return None;
+        }
+        self.running.insert(id, urgency);
+        Some(self.hand_out(id))
+    }
+
+    /// Records the outcome of a comparison. The job stays out until the queue announces it again.
+    ///
+    /// If the comparison of a job from a change feed has failed, the caller must pause that job.
+    pub fn compared(&mut self, id: Id, need: BuildNeed, now: Timestamp) {
+        self.running.remove(&id);
+        let Some(entry) = self.take(id) else { return };
+        if need == BuildNeed::Unknown && entry.job.lane != Lane::Feed {
+            let pause = pauses::after_failed_comparison(between(released_at(&entry.job), now));
+            self.repeats.extend(pause.map(|pause| (now.plus(pause), id)));
+        }
+        self.put(Entry { compared: Some((entry.job.turn, need)), urgency: None, ..entry });
+    }
+
+    /// Hands out the next job to build. Returns `None` also if the builders should wait for a comparison.
+    pub fn next_build(&mut self, builders: Builders) -> Option<Id> {
+        let (priority, (_, (_, id))) = self.builds.iter().find_map(|(priority, turns)| Some((*priority, turns.peek()?)))?;
+        if builders.can_compare && self.entries[&id].awaits_comparison() {
+            self.update(id, |entry| entry.urgency = Some(Urgency::Awaited));
+            return None;
+        }
+        // Comparisons and builds share the processor, and a listed package must not lose its builder while it is compared.
+        let has_comparison = self.comparisons.first().is_some_and(|(urgency, _)| !urgency.is_background());
+        let awaited = self.running.values().filter(|urgency| **urgency == Urgency::Awaited).count();
+        if priority >= Priority::Unchecked && builders.can_compare && (has_comparison || awaited >= builders.free) {
+            return None;
+        }
+        self.builds.get_mut(&priority)?.take();
+        Some(self.hand_out(id))
+    }
+
+    /// Hands out a job for a build in place of its comparison. This is for a node whose only builders cannot compare.
+    pub fn next_build_without_comparison(&mut self) -> Option<Id> {
+        let &(_, id) = self.comparisons.first()?;
+        Some(self.hand_out(id))
+    }
+
+    /// Returns whether a job's build may be stopped for that of a flagged release.
+    pub fn may_interrupt(&self, id: Id) -> bool {
+        let is_ordinary = |entry: &Entry<Id>| entry.need() != Some(BuildNeed::Flagged) && entry.job.pause != Some(Pause::Source);
+        self.entries.get(&id).is_some_and(|entry| entry.job.lane == Lane::Feed && is_ordinary(entry))
+    }
+
+    /// Returns the next job to give up, with the list that is too long.
+    pub fn surplus(&self) -> Option<(Id, List)> {
+        let list = List::ALL.into_iter().find(|list| *list != List::Uncompared && self.lists[*list as usize].len() > list.limit())?;
+        self.lists[list as usize].first().map(|(_, id)| (*id, list))
+    }
+
+    /// Measures the backlog.
+    pub fn load(&self, now: Timestamp) -> Load {
+        let oldest = self.lists[List::Uncompared as usize].first().map_or(now, |((_, since), _)| *since);
+        Load { lengths: self.lists.each_ref().map(BTreeSet::len), delay: between(oldest, now) }
+    }
+
+    /// Counts the jobs in memory.
+    pub fn job_count(&self) -> usize {
+        self.entries.len()
+    }
+
+    fn hand_out(&mut self, id: Id) -> Id {
+        self.update(id, |entry| entry.is_out = true);
+        id
+    }
+
+    fn update(&mut self, id: Id, change: impl FnOnce(&mut Entry<Id>)) {
+        if let Some(mut entry) = self.take(id) {
+            change(&mut entry);
+            self.put(entry);
+        }
+    }
+
+    fn put(&mut self, mut entry: Entry<Id>) {
+        let id = entry.job.id;
+        if entry.is_available() && entry.need().is_some() {
+            entry.rank.get_or_insert_with(|| rank(self.beacon, id.as_ref()));
+        }
+        self.comparisons.extend(entry.place_among_comparisons().map(|urgency| (urgency, id)));
+        if let Some((priority, kind, position)) = entry.place_among_builds() {
+            self.builds.entry(priority).or_default().insert(kind, (position, id));
+        }
+        if let Some((list, worth)) = entry.place_in_list() {
+            self.lists[list as usize].insert((worth, id));
+        }
+        self.entries.insert(id, entry);
+    }
+
+    fn take(&mut self, id: Id) -> Option<Entry<Id>> {
+        let entry = self.entries.remove(&id)?;
+        if let Some(urgency) = entry.place_among_comparisons() {
+            self.comparisons.remove(&(urgency, id));
+        }
+        if let Some((priority, kind, position)) = entry.place_among_builds() {
+            self.builds.entry(priority).or_default().remove(kind, (position, id));
+        }
+        if let Some((list, worth)) = entry.place_in_list() {
+            self.lists[list as usize].remove(&(worth, id));
+        }
+        Some(entry)
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,117 @@
+//! Single rules of the scheduler. The simulator's week tries them together.
+
+use std::iter::from_fn;
+
+use super::*;
+use crate::Comparison;
+
+type Id = [u8; 8];
+
+const DAY: i64 = 86_400;
+const ONE: Builders = Builders { free: 1, can_compare: true };
+
+fn at(seconds: i64) -> Timestamp {
+    Timestamp::from_unix_seconds(100 * DAY + seconds)
+}
+
+fn job(number: usize, lane: Lane, age: i64) -> Job<Id> {
+    let id = (number as u64).to_be_bytes();
+    let comparison = Comparison::Required;
+    Job { id, lane, kind: "npm", added: at(0), released_at: Some(at(-age)), turn: at(0), comparison, pause: None, is_ready: true }
+}
+
+fn with(jobs: impl IntoIterator<Item = Job<Id>>) -> Scheduler<Id> {
+    let mut scheduler = Scheduler::new([]);
+    jobs.into_iter().for_each(|job| scheduler.add(job, at(0)));
+    scheduler
+}
+
+fn add_compared(scheduler: &mut Scheduler<Id>, job: Job<Id>, need: BuildNeed) {
+    scheduler.add(job, at(0));
+    scheduler.compared(job.id, need, at(0));
+}
+
+#[test]
+fn new_releases_are_compared_first_and_old_listed_ones_wait_for_a_builder() {
+    let expected = [
+        Job { pause: Some(Pause::Source), ..job(9, Lane::Watched, 300) },
+        job(8, Lane::Watched, 30),
+        job(7, Lane::Watched, 600),
+        job(6, Lane::Feed, 5),
+        job(5, Lane::Feed, 20 * DAY),
+        job(4, Lane::Watched, DAY),
+        Job { pause: Some(Pause::Failure), ..job(3, Lane::Feed, 1) },
+    ];
+    let old = job(0, Lane::Watched, 20 * DAY);
+    let mut scheduler = with(expected.into_iter().chain([old]));
+    assert!(from_fn(|| scheduler.next_comparison(at(0))).eq(expected.map(|job| job.id)));
+    assert_eq!([scheduler.next_build(ONE), scheduler.next_comparison(at(0))], [None, Some(old.id)]);
+}
+
+#[test]
+fn a_listed_package_keeps_one_builder_while_it_is_compared() {
+    let mut scheduler = with([job(0, Lane::Asked, DAY)]);
+    add_compared(&mut scheduler, job(1, Lane::Feed, 0), BuildNeed::UncheckedChanges);
+    assert!(scheduler.next_build(ONE).is_none() && scheduler.next_comparison(at(0)).is_some());
+    assert!(scheduler.next_build(ONE).is_none() && scheduler.next_build(Builders { free: 2, ..ONE }).is_some());
+}
+
+#[test]
+fn failed_jobs_leave_a_place_free_and_never_pause_the_watch() {
+    let mut scheduler = with((0..=List::Failed.limit()).map(|number| Job { pause: Some(Pause::Failure), ..job(number, Lane::Feed, 0) }));
+    assert_eq!(scheduler.surplus(), Some(([0; 8], List::Failed)));
+    assert_eq!(from_fn(|| scheduler.next_comparison(at(0))).count(), BACKGROUND_MAX);
+    assert!(!scheduler.load(at(DAY)).pauses_watch());
+}
+
+#[test]
+fn too_many_uncompared_jobs_pause_the_watch_and_none_is_given_up() {
+    let scheduler = with((0..30_000).map(|number| job(number, Lane::Feed, 0)));
+    assert!(scheduler.load(at(0)).pauses_watch() && scheduler.load(at(0)).is_behind() && scheduler.surplus().is_none());
+    assert_eq!([3600, 3601].map(|seconds| with([job(0, Lane::Feed, 0)]).load(at(seconds)).is_behind()), [false, true]);
+}
+
+#[test]
+fn jobs_that_stand_by_displace_no_build_and_the_least_needed_build_goes_first() {
+    let standing_by = |number| Job { pause: Some(Pause::Standby), is_ready: false, ..job(number, Lane::Feed, 0) };
+    let mut scheduler = with((100_000..130_000).map(standing_by));
+    for number in 1..=List::Builds.limit() {
+        add_compared(&mut scheduler, job(number, Lane::Feed, DAY), BuildNeed::UncheckedChanges);
+    }
+    assert_eq!(scheduler.surplus(), None);
+    add_compared(&mut scheduler, job(0, Lane::Feed, 0), BuildNeed::Optional);
+    assert_eq!(scheduler.surplus(), Some(([0; 8], List::Builds)));
+}
+
+#[test]
+fn the_order_of_builds_depends_on_the_beacon_and_not_on_when_jobs_arrived() {
+    let order = |beacon: &[u8], step: i64| {
+        let mut scheduler = with([]);
+        for (number, time) in (0..50).zip(0..) {
+            add_compared(&mut scheduler, Job { turn: at(time * step), ..job(number, Lane::Feed, 0) }, BuildNeed::UncheckedChanges);
+        }
+        scheduler.set_beacon(Some(Digest::of(beacon)));
+        from_fn(|| scheduler.next_build(ONE)).collect::<Vec<_>>()
+    };
+    assert_eq!(order(b"today", 1), order(b"today", -1));
+    assert_ne!(order(b"today", 1), order(b"tomorrow", 1));
+}
+
+#[test]
+fn a_signed_comparison_outlasts_a_restart_but_not_a_pause() {
+    let flagged = job(0, Lane::Feed, 0);
+    let mut scheduler = Scheduler::new([(flagged.id, flagged.turn, BuildNeed::Flagged)]);
+    scheduler.add(flagged, at(0));
+    assert_eq!([scheduler.next_comparison(at(0)), scheduler.next_build(ONE)], [None, Some(flagged.id)]);
+    scheduler.add(Job { turn: at(60), pause: Some(Pause::Source), ..flagged }, at(60));
+    assert_eq!([scheduler.next_build(ONE), scheduler.next_comparison(at(60))], [None, Some(flagged.id)]);
+}
+
+#[test]
+fn the_failed_comparison_of_a_listed_release_is_repeated_even_if_the_clock_is_set_back() {
+    for (seconds, is_repeated) in [(14, false), (15, true), (-DAY, true)] {
+        let mut scheduler = with([]);
+        add_compared(&mut scheduler, job(0, Lane::Watched, 0), BuildNeed::Unknown);
+        assert_eq!(scheduler.next_comparison(at(seconds)).is_some(), is_repeated, "{seconds}");
+    }
+}
