@@ -46,7 +46,7 @@
 //! 3. The log: [`log`], [`witness`], [`cosigning`], [`coordinator`].
 //! 4. The [`task`]s, and the [`audit`] that detects cheaters.
 //! 5. The [`world`], the [`invariants`] and the scenarios ([`scenario`]).
-//! 6. Source [`comparisons`], which have a small world of their own.
+//! 6. Source [`comparisons`] and the [`week`] of a whole registry, which have small worlds of their own.
 
 pub mod audit;
 pub mod comparisons;
@@ -66,5 +66,6 @@ pub mod schedule;
 pub mod store;
 pub mod task;
 pub mod timing;
+pub mod week;
 pub mod witness;
 pub mod world;

@@ -14,9 +14,9 @@ mod views;
 use std::fmt;
 use std::str::FromStr;
 
-use crate::comparisons;
 use crate::invariants::BrokenPromise;
 use crate::measurements::Measurements;
+use crate::{comparisons, week};
 
 /// A scenario.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -41,6 +41,8 @@ pub enum Scenario {
     Crews,
     /// Operators join and are removed while files are judged.
     Growth,
+    /// A week of a whole registry, of which operators can build only a tenth.
+    Week,
 }
 
 /// The result of a run.
@@ -66,7 +68,7 @@ impl Report {
 
 impl Scenario {
     /// All scenarios.
-    pub const ALL: [Self; 10] = [
+    pub const ALL: [Self; 11] = [
         Self::Storm,
         Self::Speed,
         Self::Crowd,
@@ -77,6 +79,7 @@ impl Scenario {
         Self::Parrots,
         Self::Crews,
         Self::Growth,
+        Self::Week,
     ];
 
     /// The name on the command line.
@@ -92,6 +95,7 @@ impl Scenario {
             Self::Parrots => "parrots",
             Self::Crews => "crews",
             Self::Growth => "growth",
+            Self::Week => "week",
         }
     }
 
@@ -106,6 +110,7 @@ impl Scenario {
             Self::Flood => 30,
             Self::Joiner | Self::Parrots | Self::Growth => 20,
             Self::Views => 7,
+            Self::Week => 5,
         }
     }
 
@@ -122,6 +127,7 @@ impl Scenario {
             Self::Parrots => parrots::play(seed, nodes).and(comparisons::play(seed, 3, 2)),
             Self::Crews => crews::play(seed, nodes),
             Self::Growth => growth::play(seed, nodes),
+            Self::Week => week::play(seed, nodes),
         }
     }
 }

@@ -104,3 +104,18 @@ fn colluders_at_the_threshold_break_the_promises_about_comparisons_and_no_rebuil
     ];
     assert_eq!(broken, expected);
 }
+
+#[test]
+fn overloaded_operators_compare_everything_for_a_week_and_build_the_same_releases() {
+    play_seeds(Scenario::Week, if std::env::var_os("QUORATE_ALL_SEEDS").is_some() { 1..21 } else { 1..2 }, 5);
+}
+
+#[test]
+fn a_queue_with_a_single_limit_does_not_last_the_week() {
+    let broken: Vec<_> = quorate_sim::week::play_with_single_limit(1, 5).broken.into_iter().map(|broken| broken.promise).collect();
+    for promise in
+        ["every_readable_release_is_compared", "a_node_that_is_behind_says_so", "searches_stay_cheap", "builds_add_up_to_quorums"]
+    {
+        assert!(broken.contains(&promise), "{promise} is not among {broken:?}");
+    }
+}
