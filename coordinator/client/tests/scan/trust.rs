@@ -358,6 +358,8 @@ fn a_finding_outlasts_a_publisher_that_starts_over() {
         project.publish("acme", Vec::new());
         assert_eq!(project.status(), "hold");
     }
+    project.attest("acme", quorate_tests::failed(), None);
+    assert_eq!(project.status(), "hold", "a failed build replaces no mismatch");
     project.matches(&["acme"]);
     assert_eq!(project.status(), "pass");
     project.publish("acme", Vec::new());

@@ -2,12 +2,13 @@
 //!
 //! A publisher's job starts over if its host has lost the file, so a host could otherwise erase a finding by failing once.
 
-use std::collections::BTreeSet;
 use std::io;
 
+use quorate_proto::declaration::{Declaration, VerifiedDeclaration};
 use quorate_proto::verified::VerifiedStatement;
 use quorate_publishers::{Publication, Run, is_finding};
 use quorate_registries::cache::memory::MemoryFolder;
+use quorate_tally::word::Word;
 
 use crate::clock::now;
 
@@ -25,8 +26,7 @@ pub(super) fn lost_findings(
 ) -> io::Result<Vec<VerifiedStatement>> {
     let name = format!("{name}-earlier");
     let stored = memory.read(&name)?.unwrap_or_default();
-    let answered: BTreeSet<_> = current.runs().iter().flat_map(Run::results).map(VerifiedStatement::artifact).collect();
-    let is_lost = |result: &&VerifiedStatement| is_finding(result.result()) && !answered.contains(result.artifact());
+    let is_lost = |result: &&VerifiedStatement| is_finding(result.result()) && !is_answered(result, current);
     let mut findings = Vec::new();
     let mut kept = Vec::new();
     for bytes in stored.split(|byte| *byte == SEPARATOR).chain(replaced) {
@@ -42,4 +42,19 @@ pub(super) fn lost_findings(
         memory.write(&name, &kept)?;
     }
     Ok(findings)
+}
+
+/// Returns whether a file retracts a finding, repeats it, or has a later result that may replace it. A failed build may not.
+fn is_answered(finding: &VerifiedStatement, current: &Publication) -> bool {
+    let word = |statement: &VerifiedStatement| {
+        let result = statement.result();
+        Word::with_account(statement.artifact(), &result.outcome, &result.assists, result.account.as_deref())
+    };
+    let answers = |other: &VerifiedStatement| {
+        other.artifact() == finding.artifact()
+            && other.result().finished_at >= finding.result().finished_at
+            && (word(other) == word(finding) || word(other).replaces(word(finding)))
+    };
+    let retracts = |declared: &VerifiedDeclaration| matches!(declared.declaration(), Declaration::Retraction(retraction) if retraction.statement == finding.digest());
+    current.retractions().iter().any(retracts) || current.runs().iter().flat_map(Run::results).any(answers)
 }
