@@ -47,7 +47,7 @@ pub struct Evidence {
     confirmations: Vec<Confirmation>,
     /// Node, sequence number and envelope digest of every verified entry.
     positions: Vec<(NodeId, u64, Digest)>,
-    items: BTreeMap<Digest, FeedItem>,
+    pub(crate) items: BTreeMap<Digest, FeedItem>,
     equivocations: Vec<EquivocationProof>,
     given: BTreeSet<Digest>,
     /// Envelopes of known operators that failed verification. They were damaged on the way, or their certificate was

@@ -41,6 +41,7 @@ pub mod evidence;
 pub mod feed_file;
 #[doc(hidden)]
 pub mod file;
+mod kept;
 mod lookup;
 mod published;
 mod results;

@@ -15,8 +15,9 @@ use quorate_tally::file_comparisons::FileComparisons;
 use tokio::sync::OnceCell;
 
 use crate::claim::{Claim, LogCheck, check_log};
+use crate::kept::{self, KeptFindings, Kind};
 use crate::published::named_releases;
-use crate::server::lookup::{ComparisonRow, LookupPage, LookupRow, QUESTIONS_MAX};
+use crate::server::lookup::{LookupPage, LookupRow, QUESTIONS_MAX};
 use crate::server::{QUESTIONS_AT_ONCE, ServerError};
 use crate::session::{Found, Query, Session};
 use crate::threads::on_thread;
@@ -63,6 +64,7 @@ type Withdrawals = OnceCell<Arc<[Arc<VerifiedDeclaration>]>>;
 /// What the comparisons in one page of answers are verified against.
 struct PageCheck<'a> {
     trust: &'a Trust,
+    kept: &'a KeptFindings,
     certificates: &'a [String],
     withdrawals: &'a [Arc<VerifiedDeclaration>],
     now: Timestamp,
@@ -110,14 +112,21 @@ impl Session {
             let asked = questions[listings.len()..].to_vec();
             let trust = Arc::clone(&self.trust);
             let now = self.times.clock;
+            let kept = self.server.kept.clone();
             let verify = move || -> Vec<_> {
-                let check = PageCheck { trust: &trust, certificates: &certificates, withdrawals: &withdrawals, now };
+                let check = PageCheck { trust: &trust, kept: &kept, certificates: &certificates, withdrawals: &withdrawals, now };
                 asked.iter().zip(answers).map(|(question, answer)| check.listing(question, answer)).collect()
             };
             listings.extend(on_thread(verify).await);
         }
-        listings.resize_with(questions.len(), Listing::default);
+        listings.extend(questions[listings.len()..].iter().map(|question| Listing { rebuilt: None, ..self.kept_listing(question) }));
         Ok(listings)
+    }
+
+    /// Answers a question from the kept findings alone.
+    pub(crate) fn kept_listing(&self, question: &Lookup) -> Listing {
+        let check = PageCheck { trust: &self.trust, kept: &self.server.kept, certificates: &[], withdrawals: &[], now: self.times.clock };
+        check.listing(question, LookupRow::default())
     }
 
     async fn withdrawals(&self) -> Result<Arc<[Arc<VerifiedDeclaration>]>, ServerError> {
@@ -153,27 +162,43 @@ impl Session {
 impl PageCheck<'_> {
     fn listing(&self, question: &Lookup, answer: LookupRow) -> Listing {
         let LookupRow { mut rebuilt, comparisons, truncated } = answer;
+        let (kept_rebuilds, kept_comparisons) = match question {
+            Lookup::Release(release) => (self.kept.of_package(Kind::Rebuild, release), self.kept.of_package(Kind::Comparison, release)),
+            Lookup::Digest(digest) => (self.kept.of_bytes(*digest), Vec::new()),
+        };
+        kept::complete(&mut rebuilt, kept_rebuilds);
         // A server may list other packages, which must not answer for this one.
         rebuilt.retain(|file| question.names(file));
         let is_asked = |file: &ArtifactId| matches!(question, Lookup::Release(release) if file.slot.package.is_same_release(release));
         let mut rejected = 0;
-        let verified = comparisons.into_iter().filter_map(|row| self.verify(row, truncated, &mut rejected));
-        let signed = verified.filter(|(comparison, _)| is_asked(comparison.artifact())).collect();
+        let claim = |envelope: String, proof: Option<String>| Claim {
+            envelope: envelope.into_bytes(),
+            proof: proof.map(String::into_bytes),
+            index: None,
+        };
+        let sent =
+            comparisons.into_iter().filter_map(|row| Some((self.certificates.get(row.certificate)?, claim(row.envelope, row.proof))));
+        let all = sent.chain(kept_comparisons.iter().map(|kept| (&kept.certificate, claim(kept.envelope.clone(), None))));
+        let verified = all.filter_map(|(certificate, claim)| self.verify(certificate.as_bytes(), claim, truncated, &mut rejected));
+        let signed: Vec<_> = verified.filter(|(comparison, _)| is_asked(comparison.artifact())).collect();
+        let flagged: Vec<_> = signed.iter().filter(|(comparison, _)| comparison.findings().is_flagged()).cloned().collect();
         let compared = FileComparisons::count_as_of(&self.trust.policy, signed, self.withdrawals, Some(self.now));
+        for (comparison, item) in flagged {
+            let counts = compared.iter().any(|file| file.comparisons.contains(&comparison));
+            self.kept.update(Kind::Comparison, comparison.artifact(), &item, counts);
+        }
         Listing { rebuilt: Some(rebuilt), compared, rejected }
     }
 
     /// Returns a comparison if it counts. One that flags its file needs only a valid signature, because it cannot let anything pass.
     /// Any other also needs the log proof that the policy asks for, and an answer that is not truncated. An invalid one is added to `rejected`.
-    fn verify(&self, row: ComparisonRow, is_truncated: bool, rejected: &mut usize) -> Option<(VerifiedComparison, FeedItem)> {
+    fn verify(&self, certificate: &[u8], claim: Claim, is_truncated: bool, rejected: &mut usize) -> Option<(VerifiedComparison, FeedItem)> {
         let Trust { policy, log, certificates } = self.trust;
-        let certificate = self.certificates.get(row.certificate)?.as_bytes();
         let verified = certificates.lock().unwrap_or_else(PoisonError::into_inner).verify(certificate, policy.enrolled());
         let verified =
             verified.inspect_err(|error| *rejected += usize::from(!matches!(error, CertificateError::UnknownOperator(_)))).ok()?;
-        let comparison = VerifiedComparison::verify(row.envelope.as_bytes(), &verified).inspect_err(|_| *rejected += 1);
+        let comparison = VerifiedComparison::verify(&claim.envelope, &verified).inspect_err(|_| *rejected += 1);
         let comparison = comparison.ok().filter(|one| !one.is_ahead_of(self.now))?;
-        let claim = Claim { envelope: row.envelope.into_bytes(), proof: row.proof.map(String::into_bytes), index: None };
         let log_check = check_log(Some(&claim), log.as_ref());
         *rejected += usize::from(matches!(log_check, LogCheck::Invalid { .. }));
         let is_logged = match log_check {

@@ -6,6 +6,7 @@
 pub mod http;
 pub(crate) mod lookup;
 
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -21,6 +22,8 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use tokio::sync::OnceCell;
 use url::Url;
+
+use crate::kept::{self, Finding, KeptFindings, Kind};
 
 /// Largest list that is accepted, in bytes.
 const LIST_BYTES_MAX: usize = 4 * 1024 * 1024;
@@ -53,6 +56,7 @@ pub struct Server {
     http: reqwest::Client,
     /// Found out at the first answer that could mean two things.
     is_coordinator: Arc<OnceCell<bool>>,
+    pub(crate) kept: KeptFindings,
 }
 
 /// A request without a usable answer.
@@ -117,6 +121,15 @@ pub struct ArtifactList {
     /// Whether the list was cut.
     #[serde(default)]
     pub truncated: bool,
+}
+
+impl ArtifactList {
+    fn with_kept(mut list: Option<Self>, findings: Vec<Finding>) -> Option<Self> {
+        if !findings.is_empty() {
+            kept::complete(&mut list.get_or_insert_default().artifacts, findings);
+        }
+        list
+    }
 }
 
 /// Answer of `packages`, with the coordinator's opinions.
@@ -306,12 +319,21 @@ impl Server {
         let base = Url::parse(address).ok().filter(|url| matches!(url.scheme(), "http" | "https") && url.has_host());
         let base = base.ok_or_else(|| ServerError::Address(address.to_owned()))?;
         let http = http::client(&base, |client| client.read_timeout(READ_TIMEOUT).timeout(ANSWER_TIMEOUT))?;
-        Ok(Self { http, base, is_coordinator: Arc::default() })
+        Ok(Self { http, base, is_coordinator: Arc::default(), kept: KeptFindings::default() })
+    }
+
+    /// Keeps verified findings below `directory`, so that they still count if the coordinator later leaves them out.
+    ///
+    /// `warn` is called if a file there cannot be read or written.
+    #[must_use]
+    pub fn keeping_findings(self, directory: &Path, warn: fn(&Path, &std::io::Error)) -> Self {
+        Self { kept: KeptFindings::below(directory, warn), ..self }
     }
 
     /// The artifacts with this digest.
     pub async fn artifacts(&self, digest: &Digest) -> Result<Option<ArtifactList>, ServerError> {
-        self.json(self.url(&["api", "v1", "artifacts", &digest.to_string()]), LIST_BYTES_MAX).await
+        let list = self.json(self.url(&["api", "v1", "artifacts", &digest.to_string()]), LIST_BYTES_MAX).await?;
+        Ok(ArtifactList::with_kept(list, self.kept.of_bytes(*digest)))
     }
 
     /// The artifacts for which an operator has signed this sum.
@@ -321,7 +343,7 @@ impl Server {
 
     /// The artifacts of a package.
     pub async fn package(&self, purl: &Purl) -> Result<Option<ArtifactList>, ServerError> {
-        self.packages(purl).await
+        Ok(ArtifactList::with_kept(self.packages(purl).await?, self.kept.of_package(Kind::Rebuild, purl)))
     }
 
     /// The artifacts of a package, with the states that the coordinator gives them.

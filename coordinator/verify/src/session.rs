@@ -354,7 +354,9 @@ impl Session {
     /// Fetches and assesses the evidence about one artifact.
     pub async fn assess(&self, artifact: ArtifactId) -> Result<Assessment, ServerError> {
         let gathered = self.gather(&artifact).await?;
-        Ok(assess(&self.trust, Subject::Artifact(artifact), &gathered, self.times))
+        let assessment = assess(&self.trust, Subject::Artifact(artifact), &gathered, self.times);
+        self.server.kept.follow(&assessment.verdict, &assessment.evidence);
+        Ok(assessment)
     }
 
     /// Fetches the evidence about one artifact. The verdict is fetched first. If a result arrives in between, there is
@@ -368,6 +370,7 @@ impl Session {
             gathered.items.extend(all.map(FeedItem::from));
             gathered.pairs.extend(answer.equivocations.into_iter().map(|pair| pair.map(FeedItem::from)));
         }
+        gathered.items.extend(self.server.kept.items_of(artifact));
         // Another policy is needed only to check the coordinator's verdict.
         let named = gathered.claim.as_ref().and_then(|claim| claim.verdict(artifact).ok()).map(|verdict| verdict.policy);
         if let Some(policy) = named.filter(|policy| *policy != self.trust.policy.digest()) {

@@ -21,7 +21,7 @@ use quorate_tally::pack::{Conclusion, PACK_BYTES_MAX};
 use quorate_tally::passage::{FileCase, Tolerance, decide_passage};
 use quorate_tally::{Pack, Policy, State};
 
-use crate::assess::{Assessment, Subject, Times, assess, assess_bundle};
+use crate::assess::{Assessment, Gathered, Subject, Times, assess, assess_bundle};
 use crate::error::Error;
 use crate::file::{read_bundle, read_file};
 use crate::lookup::{Listing, Lookup, LookupAnswer};
@@ -200,10 +200,6 @@ impl Verifier {
     }
 
     async fn known_file(&self, artifact: ArtifactId) -> Result<KnownFiles, Error> {
-        let of_assessment = |assessment: Assessment| {
-            let has_weight = assessment.has_weight();
-            has_weight.then(|| KnownFiles::new(vec![assessment.conclusion], assessment.evidence.cooldowns))
-        };
         let of_facts = |conclusion: Conclusion, facts| {
             let cooldowns = CooldownIndex::from(vec![(conclusion.artifact.clone(), facts)]);
             KnownFiles::new(vec![conclusion], cooldowns)
@@ -213,7 +209,9 @@ impl Verifier {
                 let times = now();
                 let gathered = session.gather(&artifact).await?;
                 let trust = Arc::clone(&self.trust);
-                on_thread(move || of_assessment(assess(&trust, Subject::Artifact(artifact), &gathered, times))).await
+                let assessment = on_thread(move || assess(&trust, Subject::Artifact(artifact), &gathered, times)).await;
+                session.server.kept.follow(&assessment.verdict, &assessment.evidence);
+                of_assessment(assessment)
             }
             Source::Bundle(bundle) if bundle.artifact == artifact => of_assessment(assess_bundle(&self.trust, bundle, now())),
             Source::Pack(pack) => pack.verdict_on(&artifact)?.zip(pack.cooldown_of(&artifact)?).map(|(file, facts)| of_facts(file, facts)),
@@ -338,6 +336,20 @@ impl Verifier {
         Ok(answers)
     }
 
+    /// Answers from the [kept findings](Server::keeping_findings) alone. Use it if [`Self::look_up`] fails, because a coordinator could
+    /// otherwise hide a finding behind an error.
+    pub fn kept_findings(&self, question: &Lookup) -> LookupAnswer {
+        let Source::Server(session) = &self.source else { return LookupAnswer::default() };
+        let Listing { rebuilt, mut compared, .. } = session.at(now()).kept_listing(question);
+        compared.retain(|file| question.names(&file.verdict.artifact));
+        let mut answer = LookupAnswer { compared, ..LookupAnswer::default() };
+        for file in rebuilt.into_iter().flatten() {
+            let gathered = Gathered { items: session.server.kept.items_of(&file), ..Gathered::default() };
+            answer.rebuilt.merge(of_assessment(assess(&self.trust, Subject::Artifact(file), &gathered, now())).unwrap_or_default());
+        }
+        answer
+    }
+
     /// Returns only the source comparisons, for each of these releases. Qualifiers are ignored, so the files may be of any registry.
     pub async fn comparisons_in_any_registry(&self, releases: &[Purl]) -> Result<Vec<Vec<FileComparisons>>, Error> {
         let questions: Vec<_> = releases.iter().cloned().map(Lookup::Release).collect();
@@ -380,6 +392,11 @@ impl Verifier {
         };
         Ok((rebuilt, listing))
     }
+}
+
+fn of_assessment(assessment: Assessment) -> Option<KnownFiles> {
+    let has_weight = assessment.has_weight();
+    has_weight.then(|| KnownFiles::new(vec![assessment.conclusion], assessment.evidence.cooldowns))
 }
 
 fn now() -> Times {

@@ -19,6 +19,7 @@ use quorate_tally::policy::{GateMode, GateRules, Unknown};
 use quorate_verify::{Server, Trust};
 use tokio::net::TcpListener;
 
+use crate::input::settings::keeping_findings;
 use crate::input::settings::user_folder;
 use crate::output::answer::Answer;
 use crate::output::exit::Exit;
@@ -72,14 +73,20 @@ pub(crate) struct Serve {
 /// Runs the gate until it is told to end. `trust` was loaded from `policy_path`.
 pub(crate) async fn serve(trust: Trust, policy_path: Option<PathBuf>, server: Option<Server>, args: &Serve) -> anyhow::Result<Answer> {
     let policy = trust.policy.clone();
+    let server = server.map(|server| keeping_findings(server, args.data.clone()));
     // A pipe can be read only once.
     let followed = policy_path.filter(|path| path.is_file()).map(|path| policy_file(&path, server.clone(), args));
     let (folder, judge) = start(trust, server, (args.data.as_deref(), "gate"), args.pack.as_deref(), args.node.as_deref())?;
     let rules = policy.gate();
-    let upstreams = upstreams::find(&with_company(&args.registries)?).await?;
+    let company = Company::read(ProjectState::WorkingTree)?;
+    let upstreams = upstreams::find(&with_company(&company, &args.registries)?).await?;
     let listener = TcpListener::bind(args.listen).await.with_context(|| format!("listening on {}", args.listen))?;
     let address = listener.local_addr().context("reading the gate's own address")?;
     eprint!("{}", greeting(&address.to_string(), &rules, &upstreams));
+    if company.private != quorate_lockfile::PrivateScopes::default() {
+        eprintln!("Private packages come from their own registries. A public network has no verdicts on them, so the gate");
+        eprintln!("does not check their code, and treats them as unknown. Check them with `quorate scan`.");
+    }
     let gate = Gate::open(&folder, args.cache_gib << 30, &policy, Box::new(judge), rebuild(args.node.clone()))
         .with_context(|| format!("opening the directory `{}`", folder.display()))?;
     let stop = quorate_listen::stop_signal().context("waiting for signals")?;
@@ -88,8 +95,7 @@ pub(crate) async fn serve(trust: Trust, policy_path: Option<PathBuf>, server: Op
 }
 
 /// Adds the registries of the settings files after the `named` ones, and sends each private name to its own registry.
-fn with_company(named: &[Registry]) -> anyhow::Result<Vec<Registry>> {
-    let company = Company::read(ProjectState::WorkingTree)?;
+fn with_company(company: &Company, named: &[Registry]) -> anyhow::Result<Vec<Registry>> {
     quorate_registries::private::declare(&company.private);
     let mut registries = named.to_vec();
     for (kind, url) in company.registries.by_type() {
@@ -120,6 +126,7 @@ pub(super) fn start(
     logging::start("warn,quorate=info");
     let usual = || Some(user_folder("XDG_CACHE_HOME", ".cache")?.join(name));
     let folder = data.map(Path::to_owned).or_else(usual).context("there is no home directory: pass `--data DIR`")?;
+    let server = server.map(|server| keeping_findings(server, data.map(Path::to_owned)));
     Ok((folder, verdicts(trust, server, pack, node)?))
 }
 

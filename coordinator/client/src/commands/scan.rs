@@ -135,7 +135,9 @@ pub(crate) async fn run(args: &Args, command: &clap::Command, typed: &clap::ArgM
     logging::start("warn,rustls_platform_verifier=off");
     let format = args.format.of_audit()?;
     let invocation = Invocation { mode: Mode::Scan, options: &args.options, sources: &args.sources, policy: args.policy.as_ref(), format };
-    let Some(report) = quorate_scan::scan(invocation, &Services { coordinator: args.server.coordinator(), node }).await? else {
+    let Some(report) =
+        quorate_scan::scan(invocation, &Services { coordinator: args.server.coordinator(args.sources.cache_dir()), node }).await?
+    else {
         return Ok(Answer { stdout: String::new(), notes: Vec::new(), exit: Exit::Met });
     };
     args.options.audit.write_reports(&report)?;

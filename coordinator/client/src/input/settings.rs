@@ -24,7 +24,19 @@ pub(crate) fn trust(given: Option<&Path>, usual: Option<&Path>) -> anyhow::Resul
 /// The coordinator at `address`.
 pub(crate) fn server(address: Option<&str>) -> anyhow::Result<Server> {
     // CI services set variables without a value to an empty text.
-    Ok(Server::at(address.filter(|text| !text.is_empty()).ok_or(MissingSetting::Server)?)?)
+    Ok(keeping_findings(Server::at(address.filter(|text| !text.is_empty()).ok_or(MissingSetting::Server)?)?, None))
+}
+
+/// Has verified findings kept in `directory`, or else in the user's cache.
+pub(crate) fn keeping_findings(server: Server, directory: Option<PathBuf>) -> Server {
+    static WARNING: std::sync::Once = std::sync::Once::new();
+    let of_environment = || std::env::var_os("QUORATE_CACHE_DIR").filter(|path| !path.is_empty()).map(PathBuf::from);
+    let Some(directory) = directory.or_else(of_environment).or_else(|| user_folder("XDG_CACHE_HOME", ".cache")) else { return server };
+    server.keeping_findings(&directory, |path, error| {
+        WARNING.call_once(|| {
+            eprintln!("note: a coordinator could hide an earlier finding, because `{}` cannot be used: {error}", path.display());
+        });
+    })
 }
 
 /// The policy in force when `--policy` names an alternative: the one in `QUORATE_POLICY`, else the usual one.

@@ -78,8 +78,16 @@ impl LogFiles {
         let name = path.path();
         let mut bytes = self.file(&name, BUNDLE_BYTES_MAX).await?;
         // SPEC tlog-tiles: a log may delete a partial bundle once the full one exists.
+        let full = name.split(".p/").next().unwrap_or(&name);
         if bytes.is_none() {
-            bytes = self.file(name.split(".p/").next().unwrap_or(&name), BUNDLE_BYTES_MAX).await?;
+            bytes = self.file(full, BUNDLE_BYTES_MAX).await?;
+        }
+        // A coordinator's own directory has full bundles only in this form.
+        if bytes.is_none()
+            && let Ok(Some(compressed)) = self.file(&format!("{full}.gz"), BUNDLE_BYTES_MAX).await
+        {
+            let mut decoder = flate2::read::GzDecoder::new(compressed.as_slice()).take(BUNDLE_BYTES_MAX as u64 + 1);
+            decoder.read_to_end(bytes.insert(Vec::new())).with_context(|| format!("decompressing {full}.gz"))?;
         }
         let bytes = bytes.with_context(|| format!("the log has no file `{name}`"))?;
         EntryBundle::parse(&bytes).with_context(|| format!("reading {name}"))

@@ -164,5 +164,16 @@ fn a_private_name_is_requested_only_from_its_own_registry() {
         let (status, content) = gate.get(page);
         assert!(status.contains(" 200 ") && String::from_utf8_lossy(&content).contains("corp-lib"), "{page}: {status}");
     }
+    assert!(gate.get("/npm/-/v1/search?text=a+%40corp%2Flib").0.contains("names a private package"));
     assert!(gate.get("/go/sumdb/sums.example/lookup/git.example/corp/lib@v1.0.0").0.contains("GONOSUMDB"));
+}
+
+#[test]
+fn a_verified_finding_outlasts_a_coordinator_that_no_longer_lists_it() {
+    let network = network();
+    let registry = registry();
+    for server in [&network.server, &serve([].into())] {
+        let (status, _) = Gate::start_with(&network, &registry, &["--server", server, "--data=gate"]).file("evil");
+        assert!(status.contains(" 403 "), "{status}");
+    }
 }

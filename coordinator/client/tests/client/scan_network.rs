@@ -6,12 +6,13 @@ use std::net::{TcpListener, TcpStream};
 use std::sync::{Arc, Mutex};
 
 use data_encoding::{BASE64, HEXLOWER};
+use quorate_proto::account::{Account, Conclusion, Effect};
 use quorate_proto::declaration::Declaration;
 use quorate_proto::source_comparison::{CodeStatus, ComparisonFindings};
 use quorate_proto::track_record::{Departure, DepartureKind, Weight};
 use quorate_proto::verified::FeedItem;
 use quorate_proto::{ArtifactId, ArtifactSlot, Digest, SecretKey};
-use quorate_tests::accounts::departing;
+use quorate_tests::accounts::{account, departing};
 use quorate_tests::compared::{findings, signed};
 use quorate_tests::project::{self, INJECTED, Lock, Pin, Said, World, run};
 use quorate_tests::{Member, SIGNED_AT, advisory, different, free_port, identical, policy};
@@ -423,4 +424,64 @@ fn private_names_are_not_sent() {
     setup.report(&[&server]);
     let requests = requests.lock().expect("a lock");
     assert!(requests.contains("pkg:npm/alpha@1.2.0") && !requests.contains("widgets") && !requests.contains("tools"), "{requests}");
+}
+
+#[test]
+fn verified_findings_show_their_lines_and_count_until_they_are_replaced_whatever_the_coordinator_answers() {
+    let mut setup = Setup::new(Lock::Npm);
+    let artifact = setup.artifact(&setup.pins[1]);
+    let found = account(Conclusion::UnexplainedCode, &[(Effect::ChangedCode, "package/index.js")]);
+    let report =
+        json!({ "changes": found.changes, "diffs": [{ "member": "package/index.js", "diff": "@@ -0,0 +1 @@\n+notReviewed();\n" }] })
+            .to_string();
+    let found = Account { report: Some(Digest::of(report.as_bytes())), ..found };
+    let objects = |member: &mut Member| member.accounts(&artifact, different("rebuilt", "package/index.js"), found.clone());
+    let items: Vec<_> = setup.network.world.members.iter_mut().map(objects).collect();
+    setup.network.submit(&items);
+    setup.network.submit_evidence(&[report.into_bytes()]);
+    setup.network.await_state(&artifact, "suspect");
+    setup.attest(2, &[0, 1], CodeStatus::Unexplained);
+    let (_, screen, _) = setup.scan(&[]);
+    assert!(screen.contains("notReviewed();"), "{screen}");
+    let verify = |target: &str, server: &str| {
+        let mut command = setup.network.world.command(&["verify", target, "--policy=policy.toml", server]);
+        command.env("QUORATE_CACHE_DIR", setup.world.path("named")).output().expect("runs").status.code()
+    };
+    assert_eq!(verify("npm:bravo@1.2.0", &format!("--server={}", setup.network.server)), Some(1));
+
+    let expected = results(&setup.report(&[]));
+    assert!(expected[1].starts_with("fail") && expected[2].starts_with("hold"), "{expected:?}");
+    let empty = json!({ "certificates": [], "answers": [{ "rebuilt": [], "comparisons": [], "truncated": false }] });
+    let hiding = [Reply::Bytes(empty.to_string().into_bytes()), Reply::Status(404), Reply::Status(400)];
+    let hiding = hiding.map(|reply| format!("--server={}", serve([("/api/v1/lookup".to_owned(), reply)].into())));
+    for server in &hiding {
+        assert_eq!(results(&setup.report(&[server])), expected);
+    }
+    for target in ["npm:bravo@1.2.0", &artifact.digest.to_string()] {
+        assert_eq!(verify(target, &hiding[0]), Some(1), "{target}");
+    }
+    assert_eq!(setup.scan(&[&hiding[0], &format!("--cache-dir={}", setup.world.path("named").display())]).0, Some(1));
+
+    setup.reproduce(1);
+    let compared = setup.artifact(&setup.pins[2]);
+    let later = setup.network.world.members.iter().map(|member| signed(member, &compared, findings(CodeStatus::Checked), SIGNED_AT + 1));
+    let later: Vec<_> = later.collect();
+    setup.network.submit_comparisons(&later);
+    assert_eq!([setup.scan(&[]).0, setup.scan(&[&hiding[2]]).0], [Some(0); 2]);
+}
+
+#[test]
+fn the_retraction_of_a_rebuild_withdraws_the_comparison_that_restates_it() {
+    let mut setup = Setup::new(Lock::Npm);
+    let rebuild = Digest::of(b"an envelope");
+    let mut found = findings(CodeStatus::Unexplained);
+    found.restates = Some(rebuild);
+    let items = setup.comparisons(1, &[0, 1], found);
+    setup.network.submit_comparisons(&items);
+    for (operator, code) in [(2, 3), (0, 0)] {
+        let key = setup.network.world.members[operator].root_key();
+        let retraction = Declaration::Retraction(quorate_tests::retraction(key.signer_id(), rebuild));
+        setup.network.declare(retraction.sign(key).expect("signed").bytes());
+        assert_eq!(setup.scan(&[]).0, Some(code));
+    }
 }

@@ -25,7 +25,7 @@ pub(crate) struct LookupPage {
 }
 
 /// The answer to one question.
-#[derive(Debug, Deserialize)]
+#[derive(Debug, Default, Deserialize)]
 pub(crate) struct LookupRow {
     /// The files that have a rebuild attestation.
     pub(crate) rebuilt: Vec<ArtifactId>,

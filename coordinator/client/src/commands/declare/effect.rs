@@ -181,6 +181,10 @@ async fn of_retraction(server: &Server, retraction: &Retraction) -> Option<Effec
     let of_signer = [("operator", signer.to_string()), ("limit", RESULTS_MAX.to_string())];
     let results = server.affected(&of_signer).await.ok()?;
     let is_known = results.truncated || results.affected.iter().any(|row| row.result == statement);
-    (!is_known)
-        .then(|| Effect::NotYet("nothing that this key or its nodes signed has this digest here, so nothing is taken back".to_owned()))
+    (!is_known).then(|| {
+        Effect::NotYet(
+            "no declaration or rebuild of this key has this digest here. If it is that of a comparison, the comparison is withdrawn"
+                .to_owned(),
+        )
+    })
 }

@@ -23,7 +23,7 @@ use quorate_tally::conclusion::Conclusion;
 use quorate_tally::pack::PackError;
 use quorate_tally::{Pack, Policy};
 
-use super::findings::{CheckedFile, CheckedRelease, is_against};
+use super::findings::{CheckedFile, CheckedRelease, Evidence, is_against};
 use crate::select::project::Packages;
 use crate::select::public::public_releases;
 use crate::settings::advice::Advice;
@@ -143,6 +143,11 @@ impl Network {
     /// Returns whether a file has a verdict from rebuilds, which goes before all source comparisons.
     pub(crate) fn has_rebuild_verdict(&self, package: &Purl, digest: Digest) -> bool {
         self.conclusions(package).iter().any(|file| file.artifact.digest == digest)
+    }
+
+    /// Returns what an operator's rebuild has found in a flagged file.
+    pub(crate) fn objection(&self, package: &Purl, digest: Digest) -> Option<&Evidence> {
+        self.releases.get(package)?.objections.get(&digest)
     }
 
     fn comparisons(&self, package: &Purl) -> &[ComparisonVerdict] {

@@ -105,7 +105,7 @@ fn review_of(file: &ChangedFile, against_rebuild: &[MemberDiff]) -> FileReview {
 }
 
 /// Returns the files and diffs that were stored with the result, for a package whose changes were not fetched.
-fn stored_reviews(evidence: &Evidence) -> Vec<FileReview> {
+pub(super) fn stored_reviews(evidence: &Evidence) -> Vec<FileReview> {
     let is_flagged = evidence.account.as_ref().is_none_or(|account| account.conclusion.accuses() || account.conclusion.admits_a_match());
     let status = status_word(Some(if is_flagged { FileStatus::Unexplained } else { FileStatus::Unchecked }));
     let diffs = evidence.lines();

@@ -27,6 +27,11 @@ pub(super) fn describe(assessment: &mut Assessment, decided: &Decided<'_>, netwo
         assessment.advice.push(Prose::new("To see what the operators found: ").quoting(format!("quorate explain {}", file.digest())));
     }
 
+    let objection = files.iter().find_map(|file| network.objection(package, file.digest()));
+    if let Some(evidence) = objection.filter(|_| assessment.files.is_empty() && !assessment.advice.is_empty()) {
+        assessment.files = super::files::stored_reviews(evidence);
+    }
+
     let compared = files.iter().filter(|file| kind_of(file) == Some(AttestationKind::Comparison));
     let kinds: BTreeSet<_> = compared.filter_map(|file| network.signals_of(package, &file.conclusion)).flatten().collect();
     for kind in kinds {

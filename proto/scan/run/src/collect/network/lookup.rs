@@ -1,13 +1,16 @@
 //! The interface through which a scan asks a coordinator. The program that runs the scan implements it, and verifies every answer.
 
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use futures::future::LocalBoxFuture;
-use quorate_proto::Purl;
+use quorate_proto::{ArtifactId, Digest, Purl};
 use quorate_tally::advisories::Notice;
 use quorate_tally::comparisons::ComparisonVerdict;
 use quorate_tally::conclusion::Conclusion;
 use quorate_tally::cooldown::{CooldownIndex, KnownFiles};
+
+use crate::collect::findings::{Evidence, is_against};
 
 /// Asks a coordinator, and verifies its evidence under the user's policy.
 pub trait NetworkLookup {
@@ -33,7 +36,7 @@ pub struct NetworkAnswer {
     pub advisories: Option<Vec<Notice>>,
     /// The envelopes of the signed approvals, and of their retractions.
     pub vouches: Vec<String>,
-    /// One element for each release of the query, in the same order. Empty after an error.
+    /// One element for each release of the query, in the same order. After an error, they have only the findings that were kept.
     pub releases: Vec<KnownRelease>,
     /// The number of attestations that did not verify.
     pub rejected: usize,
@@ -49,6 +52,8 @@ pub struct KnownRelease {
     /// The facts that decide the cooldowns of `conclusions`.
     pub(super) cooldowns: CooldownIndex,
     pub(super) comparisons: Vec<ComparisonVerdict>,
+    /// What an operator has found in each flagged file.
+    pub(super) objections: BTreeMap<Digest, Evidence>,
 }
 
 impl NetworkAnswer {
@@ -61,6 +66,16 @@ impl NetworkAnswer {
 impl KnownRelease {
     /// Combines the verdicts from rebuilds with those from source comparisons.
     pub fn new(rebuilt: KnownFiles, comparisons: Vec<ComparisonVerdict>) -> Self {
-        Self { conclusions: rebuilt.conclusions, cooldowns: rebuilt.cooldowns, comparisons }
+        Self { conclusions: rebuilt.conclusions, cooldowns: rebuilt.cooldowns, comparisons, objections: BTreeMap::new() }
+    }
+
+    /// Returns the files that rebuilds have flagged.
+    pub fn flagged_files(&self) -> Vec<ArtifactId> {
+        self.conclusions.iter().filter(|file| is_against(file)).map(|file| file.artifact.clone()).collect()
+    }
+
+    /// Adds what an operator has found in a file, so that the report can show the lines.
+    pub fn add_objection(&mut self, file: Digest, evidence: Evidence) {
+        self.objections.insert(file, evidence);
     }
 }
