@@ -15,6 +15,7 @@ use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
 use quorate_gossip::Accepted;
+use quorate_gossip::store::reason::FUTURE;
 use quorate_proto::{OperatorId, Timestamp};
 use quorate_publishers::{Publication, ReadError, fetch_if_newer};
 use quorate_tally::Policy;
@@ -123,10 +124,15 @@ impl Follower {
         }
         let now = Timestamp::from(SystemTime::now());
         let Some(publication) = fetch_if_newer(&publisher.url, publisher.operator, publisher.newest, now).await? else { return Ok(None) };
-        let new = self.submit(&publication, now).await?;
+        let submitted = self.submit(&publication, now).await;
+        // Any other refusal would recur at every poll. The publisher's next file offers the entry again.
+        if let Err(error @ (PollError::Unavailable(_) | PollError::Refused(FUTURE))) = submitted {
+            return Err(error);
+        }
         let operator = publisher.operator;
         let signed_at = publication.signed_at();
         self.with_state(move |state| followed::note_newest(state, operator, signed_at)).await?;
+        let new = submitted?;
         tracing::info!(operator = self.policy().name_of(&operator), new, %signed_at, "a publisher's file was imported");
         Ok(Some(signed_at))
     }

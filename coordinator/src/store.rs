@@ -40,6 +40,7 @@ mod outside;
 mod policies;
 mod policy_text;
 mod read;
+mod recount;
 mod register;
 mod resume;
 mod search;

@@ -60,7 +60,7 @@ const YIELD_STEP: Duration = Duration::from_millis(20);
 /// Pause after a round that could not be logged.
 const RETRY_AFTER: Duration = Duration::from_millis(200);
 
-/// Policies of the log, if they differ from the current one only in their operators.
+/// Policies of the log, if they differ from the current one only in their operators and advisories.
 type EarlierPolicies = BTreeMap<Digest, Option<Policy>>;
 
 /// The outcome of one round.
@@ -113,11 +113,12 @@ impl Tallier {
                 continue;
             };
             self.policy = ingest.current_policy(&self.policy);
+            let continued = untallied.continue_recount(|from, count| ingest.store().slots_with_verdicts(from, count));
             let mut slots = untallied.take(ROUND_SLOTS_MAX);
             // Read after the slots are taken. At an older size the tally could miss the result that put a slot into the queue.
             let size = ingest.store().log().published().head.size;
             let began = SystemTime::now();
-            let logged = match self.round(ingest, &slots, size, time) {
+            let logged = match continued.and_then(|()| self.round(ingest, &slots, size, time)) {
                 Ok(tallied) => {
                     let decided = SystemTime::now();
                     untallied.mark(slots.split_off(tallied.slots));
@@ -130,7 +131,7 @@ impl Tallier {
                     // Asked after the size was read. So no verdict of these members considers entries from after a join's index.
                     let is_in_force =
                         ingest.store().is_policy_replaced(self.policy.text().as_bytes()).is_ok_and(|is_replaced| !is_replaced);
-                    let round = Round { policy: Some(self.policy.digest()), ..tallied.round };
+                    let round = Round { policy: Some(self.policy.digest()), is_recounting: untallied.is_recounting(), ..tallied.round };
                     let logged = is_in_force && ingest.log_round(round, untallied.reflected(size)).is_ok();
                     if logged {
                         for (artifact, state) in &made {
@@ -231,7 +232,7 @@ impl Tallier {
         Ok(tallied)
     }
 
-    /// Whether the verdict at a leaf, made before operators joined or left, says the same as a new one.
+    /// Whether the verdict at a leaf, made before operators or advisories changed, says the same as a new one.
     fn still_holds(
         &self,
         store: &Store,

@@ -1,7 +1,7 @@
 //! What the coordinator does in a second, as ratios of one run on one machine.
 //!
 //! `cargo bench -p quorate-coordinator` runs all; names choose some, and `--list` prints them. `--quick` is a small run that only
-//! shows that everything works. Numbers are the sizes for `incidents` and `shared`: `-- incidents 100000 1000000`.
+//! shows that everything works. Numbers are the sizes for `incidents`, `reload` and `shared`: `-- incidents 100000 1000000`.
 //! `shared` runs only if it is named.
 #![allow(clippy::unwrap_used, clippy::cast_precision_loss, missing_docs, reason = "benchmark")]
 
@@ -18,6 +18,7 @@ mod memory;
 mod paced;
 mod parse;
 mod process;
+mod reload;
 mod shared;
 
 use std::time::Duration;
@@ -42,7 +43,7 @@ struct Scale {
 const FULL: Scale = Scale { results: 100_000, held: 100_000, artifacts: 300, span: Duration::from_secs(5), searched: [10_000, 100_000] };
 const QUICK: Scale = Scale { results: 600, held: 1_000, artifacts: 10, span: Duration::from_millis(400), searched: [800, 1_600] };
 
-const NAMES: [&str; 8] = ["append", "parse", "ingest", "lookups", "memory", "incidents", "latency", "shared"];
+const NAMES: [&str; 9] = ["append", "parse", "ingest", "lookups", "memory", "incidents", "latency", "reload", "shared"];
 
 fn main() {
     let (mut scale, mut named, mut sizes) = (FULL, Vec::new(), Vec::new());
@@ -79,6 +80,9 @@ fn main() {
     // It needs PostgreSQL and MinIO.
     if named.iter().any(|name| name == "shared") {
         shared::run(&runtime, scale, sizes.last().copied().unwrap_or(scale.searched[1]));
+    }
+    if chosen("reload") {
+        runtime.block_on(reload::run(sizes.last().copied().unwrap_or(scale.held * 10)));
     }
     if chosen("latency") {
         runtime.block_on(latency::run(scale));

@@ -53,6 +53,10 @@ impl Process {
         Self::launch(folder).await
     }
 
+    pub(crate) fn edit_policy(&self, policy: &str) {
+        fs::write(self.folder.path().join("policy.toml"), policy).unwrap();
+    }
+
     pub(crate) fn kill(&mut self) {
         let _ = self.child.kill();
         let _ = self.child.wait();

@@ -39,11 +39,12 @@ fn remove_in_level(log: &Path, length: u64, name_of: impl Fn(u64) -> Option<Stri
     while let Some(name) = name_of(index) {
         let full = log.join(&name);
         let partials = log.join(format!("{name}.p"));
-        if !full.exists() && !partials.exists() {
+        if !full.exists() && !full.with_extension("gz").exists() && !partials.exists() {
             break;
         }
         // Without a file of the checkpoint's own width, a wider one holds its entries.
         if width == 0 || partials.join(width.to_string()).exists() {
+            found(fs::remove_file(full.with_extension("gz")))?;
             found(fs::remove_file(full))?;
             for entry in found(fs::read_dir(partials))?.into_iter().flatten() {
                 let entry = entry?;
@@ -72,6 +73,7 @@ mod tests {
             ("entries/001.p/45", false),
             ("entries/001", false),
             ("entries/002.p/1", false),
+            ("entries/003.gz", false),
             // The only file that has the checkpoint's hashes.
             ("0/001", true),
             ("0/002.p/1", false),

@@ -5,10 +5,12 @@ use std::path::PathBuf;
 
 use anyhow::{Context as _, ensure};
 use quorate_proto::OperatorId;
+use quorate_proto::invitation::enrolment;
 use quorate_publishers::FolderUrl;
 use quorate_tally::Policy;
 
 use super::config_file::{CONFIG, load};
+use crate::members::joining::has_undated_join;
 use crate::publishers::followed;
 use crate::store::PolicyText;
 use crate::store::state::InForce;
@@ -31,6 +33,9 @@ enum Command {
         operator: String,
         /// The URL of the operator's published directory.
         url: FolderUrl,
+        /// Add this key to the policy first. Earlier verdicts keep their threshold.
+        #[arg(long)]
+        key: Option<OperatorId>,
         /// Seconds between two polls.
         #[arg(long, value_name = "S", default_value_t = 300, value_parser = clap::value_parser!(u32).range(1..))]
         every: u32,
@@ -54,11 +59,22 @@ pub fn run(Arguments { command, config }: &Arguments) -> anyhow::Result<()> {
     let listed = || followed::list(&state).context("reading the publishers");
     let mut out = io::stdout().lock();
     match command {
-        Command::Add { operator: name, url, every } => {
+        Command::Add { operator: name, url, key, every } => {
+            let policy = match key.filter(|key| policy.named(name) != Some(*key)) {
+                Some(key) => enrol(&in_force, &policy, name, key)?,
+                None => policy,
+            };
             let operator = key_of(name, &policy).filter(|operator| policy.enrolled().contains(operator));
-            let operator = operator.with_context(|| format!("the policy has no operator `{name}`: add its `[[operator]]` table first"))?;
+            let operator = operator.with_context(|| format!("the policy has no operator `{name}`: pass its key with `--key`"))?;
             followed::add(&state, operator, url, *every).context("storing the publisher")?;
             writeln!(out, "following `{}` at {url}", policy.name_of(&operator))?;
+            if policy.without_operator(&policy.name_of(&operator)).is_ok_and(|without| has_undated_join(&without, &policy)) {
+                eprintln!(
+                    "warning: `{name}` raises the threshold for earlier releases too, so their verdicts may become `pending`. To keep \
+                     them, add `since = {}` to its `[[operator]]` table",
+                    state.log_size().context("reading the size of the log")?
+                );
+            }
         }
         Command::List => {
             for publisher in listed()? {
@@ -80,6 +96,22 @@ pub fn run(Arguments { command, config }: &Arguments) -> anyhow::Result<()> {
         }
     }
     Ok(())
+}
+
+/// Adds an operator whose membership begins now, as an invitation does.
+fn enrol(in_force: &InForce, policy: &Policy, name: &str, key: OperatorId) -> anyhow::Result<Policy> {
+    let index = in_force.state.log_size().context("reading the size of the log")?;
+    let longer = policy.with_newcomer(&format!("\n{}", enrolment(name, key)), index);
+    let longer = longer.ok().filter(|longer| longer.named(name) == Some(key));
+    let longer =
+        longer.with_context(|| format!("cannot add `{name}`: the name is not valid, or the policy has that name or key already"))?;
+    PolicyText::parse(longer.text().into())?;
+    in_force.put(policy.text().as_bytes(), longer.text().as_bytes())?;
+    println!("added `{name}` to the policy: new releases need {} of {} operators", longer.threshold(), longer.size());
+    if longer.threshold() > policy.size() {
+        eprintln!("warning: the others cannot reach that threshold, and a publisher votes only on its own dependencies: lower `threshold`");
+    }
+    Ok(longer)
 }
 
 fn key_of(name: &str, policy: &Policy) -> Option<OperatorId> {

@@ -52,7 +52,7 @@ impl Actor {
         self.watchers.views.forget_all();
         // Verdicts of the failed batch may be in the log now, and no message announces them.
         self.watchers.views.tell_of_a_gap();
-        self.watchers.untallied.release(self.writer.untallied(self.watchers.policy)?);
+        resume_tally(&self.writer, &self.watchers.untallied, self.watchers.policy)?;
         Ok(true)
     }
 

@@ -1,6 +1,6 @@
 //! Puts a changed policy in force while the coordinator runs.
 //!
-//! The writer changes first: it logs the policy, queues every slot for the tally, and from then on drops rounds of the earlier policy.
+//! The writer changes first: it logs the policy, begins the recount of all verdicts, and from then on drops rounds of the earlier policy.
 //! Only then do the door and all other parts get the new policy. So no entry that depends on a policy is logged before that policy.
 
 use std::sync::Arc;
@@ -11,7 +11,7 @@ use quorate_tally::Policy;
 use tokio::sync::{oneshot, watch};
 
 use super::request::PolicyChange;
-use super::writing::{Actor, resume_tally};
+use super::writing::Actor;
 use super::{Ingest, Unavailable};
 use crate::store::StoreError;
 
@@ -65,10 +65,10 @@ impl Actor {
         Some(change)
     }
 
-    /// Queues every slot for a tally under the changed policy, and logs that policy.
+    /// Has all verdicts counted again under the changed policy, and logs that policy.
     pub(super) fn log_changed_policy(&mut self) -> Result<(), StoreError> {
+        self.watchers.untallied.begin_recount();
         self.publish()?;
-        resume_tally(&self.writer, &self.watchers.untallied, self.watchers.policy)?;
         self.log_policy()
     }
 

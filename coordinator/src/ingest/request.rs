@@ -19,6 +19,8 @@ pub(crate) struct Round {
     pub(crate) marks: Vec<MarkChanges>,
     /// The policy under which they were made.
     pub(crate) policy: Option<Digest>,
+    /// Whether verdicts from an earlier policy remain to be counted again.
+    pub(crate) is_recounting: bool,
 }
 
 /// Asks the writer to use another policy.

@@ -23,6 +23,15 @@ const SET_BACK_MIN: Duration = Duration::from_secs(30);
 /// How long slots may wait without any round being logged.
 const STALLED_AFTER: Duration = Duration::from_mins(5);
 
+/// The number of earlier verdicts that a recount puts into the queue at a time.
+const RECOUNT_PAGE: usize = 256;
+
+/// The entry of a slot that has no new result, but whose time has come.
+const DUE: u64 = 1 << 62;
+
+/// The entry of a recounted slot is this plus the leaf of its verdict, so it comes after all others.
+const RECOUNTED: u64 = 1 << 63;
+
 /// Slots that wait for a tally. It cannot grow beyond the number of slots in the log.
 #[derive(Debug, Default)]
 pub struct Untallied {
@@ -34,6 +43,12 @@ pub struct Untallied {
 struct Waiting {
     /// Each slot with the log entry of its first result that no verdict covers.
     slots: BTreeMap<SlotKey, u64>,
+    /// The same slots in the order of those entries.
+    order: BTreeSet<(u64, SlotKey)>,
+    /// The leaf from which verdicts remain to be counted under a changed policy.
+    recount_from: Option<u64>,
+    /// How many recounts have begun.
+    recounts: u64,
     /// Slots to tally again at a time, when a promise in them may be broken or a vouch or grace time has ended.
     later: BTreeSet<(Timestamp, SlotKey)>,
     /// First log entry of a batch that is being published. Its slots are not in the queue yet.
@@ -72,6 +87,34 @@ impl Untallied {
         self.changed.notify_one();
     }
 
+    /// Has every verdict counted again, whenever no new result waits.
+    pub(crate) fn begin_recount(&self) {
+        let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
+        state.recount_from = Some(0);
+        state.recounts += 1;
+        self.changed.notify_one();
+    }
+
+    /// Adds the next page of a recount if the queue is short. `read` gets a leaf and a count, and runs without the lock.
+    pub(crate) fn continue_recount<E>(&self, read: impl FnOnce(u64, usize) -> Result<Vec<(SlotKey, u64)>, E>) -> Result<(), E> {
+        let state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
+        let Some(from) = state.recount_from.filter(|_| state.slots.len() < RECOUNT_PAGE) else { return Ok(()) };
+        let recounts = state.recounts;
+        drop(state);
+        let page = read(from, RECOUNT_PAGE)?;
+        let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
+        if state.recounts == recounts {
+            state.recount_from = page.get(RECOUNT_PAGE - 1).map(|(_, leaf)| leaf + 1);
+            state.add(page.into_iter().map(|(slot, leaf)| (slot, RECOUNTED + leaf)));
+        }
+        Ok(())
+    }
+
+    pub(crate) fn is_recounting(&self) -> bool {
+        let state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
+        state.recount_from.is_some() || state.order.last().is_some_and(|(leaf, _)| *leaf >= DUE)
+    }
+
     /// Ends [`Self::wait`], and with it the tally.
     pub fn stop(&self) {
         self.state.lock().unwrap_or_else(PoisonError::into_inner).stopped = true;
@@ -93,7 +136,7 @@ impl Untallied {
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         loop {
             let next = state.come_due(Timestamp::from(SystemTime::now())).map_or(LOOK_EVERY, |next| next.min(LOOK_EVERY));
-            if !state.slots.is_empty() || state.stopped {
+            if !state.slots.is_empty() || state.recount_from.is_some() || state.stopped {
                 return !state.stopped;
             }
             state = self.changed.wait_timeout(state, next).unwrap_or_else(PoisonError::into_inner).0;
@@ -101,12 +144,19 @@ impl Untallied {
     }
 
     /// Removes and returns at most `most` slots, those with the oldest results first.
+    ///
+    /// In a long queue, as after a revocation, every second slot is one of the newest, so that an alert does not wait for all others.
     pub(crate) fn take(&self, most: usize) -> Vec<(SlotKey, u64)> {
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
-        let mut order: Vec<_> = state.slots.iter().map(|(slot, leaf)| (*slot, *leaf)).collect();
-        // Otherwise a slot could wait for ever while new results keep coming in others.
-        order.sort_unstable_by_key(|(slot, leaf)| (*leaf, *slot));
-        order.truncate(most);
+        // Starting with the newest ones alone would let a slot wait for ever while new results keep coming in others.
+        let mut order = Vec::new();
+        let is_long = state.order.len() > most;
+        while order.len() < most {
+            let newest = state.order.iter().rev().take_while(|_| is_long && order.len() % 2 == 1).find(|(leaf, _)| *leaf < RECOUNTED);
+            let Some(&(leaf, slot)) = newest.or(state.order.first()) else { break };
+            state.order.remove(&(leaf, slot));
+            order.push((slot, leaf));
+        }
         let now = Timestamp::from(SystemTime::now());
         for (slot, _) in &order {
             state.slots.remove(slot);
@@ -132,7 +182,7 @@ impl Untallied {
     /// Returns the log entry before which verdicts cover every result, once a round at log size `size` is logged.
     pub(crate) fn reflected(&self, size: u64) -> u64 {
         let state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
-        state.slots.values().copied().chain(state.held_from).min().map_or(size, |first| first.min(size))
+        state.order.first().map(|(leaf, _)| *leaf).into_iter().chain(state.held_from).min().map_or(size, |first| first.min(size))
     }
 }
 
@@ -142,7 +192,7 @@ impl Waiting {
         // A tally under a clock that was ahead has taken vouches and grace times as ended.
         while let Some((_, slot)) = self.recent.back().copied().filter(|(at, _)| *at > now.plus(SET_BACK_MIN)) {
             self.recent.pop_back();
-            self.slots.entry(slot).or_insert(u64::MAX);
+            self.add([(slot, DUE)]);
         }
         while let Some((at, slot)) = self.later.first().copied() {
             if at >= now {
@@ -151,14 +201,17 @@ impl Waiting {
             }
             self.later.pop_first();
             // There is no new result to cover, so this slot must not limit `reflected`.
-            self.slots.entry(slot).or_insert(u64::MAX);
+            self.add([(slot, DUE)]);
         }
         None
     }
 
     fn add(&mut self, slots: impl IntoIterator<Item = (SlotKey, u64)>) {
         for (slot, leaf) in slots {
-            self.slots.entry(slot).and_modify(|first| *first = leaf.min(*first)).or_insert(leaf);
+            let first = self.slots.entry(slot).or_insert(leaf);
+            self.order.remove(&(*first, slot));
+            *first = leaf.min(*first);
+            self.order.insert((*first, slot));
         }
     }
 }
@@ -201,6 +254,22 @@ mod tests {
             state.come_due(Timestamp::from_unix_seconds(now - set_back_seconds));
             assert_eq!(std::mem::take(&mut state.slots).len(), slots);
         }
+    }
+
+    #[test]
+    fn a_new_result_waits_neither_for_a_recount_nor_for_a_long_queue() {
+        let untallied = Untallied::default();
+        let old = |from: u64, count| Ok::<_, ()>((from..300).take(count).map(|leaf| (slot(&format!("old{leaf}")), leaf)).collect());
+        untallied.begin_recount();
+        assert!(untallied.continue_recount(old).is_ok());
+        untallied.mark([(slot("new"), 400)]);
+        assert_eq!((untallied.take(1), untallied.reflected(401)), (vec![(slot("new"), 400)], 401));
+        assert_eq!((untallied.take(999).len(), untallied.is_recounting()), (RECOUNT_PAGE, true));
+        assert!(untallied.continue_recount(old).is_ok());
+        assert_eq!((untallied.take(999).len(), untallied.is_recounting()), (300 - RECOUNT_PAGE, false));
+
+        untallied.mark(old(0, 300).into_iter().flatten().chain([(slot("new"), 400)]));
+        assert_eq!(untallied.take(2), [(slot("old0"), 0), (slot("new"), 400)]);
     }
 
     #[test]

@@ -199,13 +199,14 @@ impl Actor {
                 Request::Comparisons(admitted, under_way, answer) => {
                     items.push((offer_comparisons(&mut batch, admitted, &mut self.allowances)?, under_way, answer));
                 }
-                Request::Tallied { round: Round { verdicts, marks, .. }, tallied, done: answer } => {
+                Request::Tallied { round: Round { verdicts, marks, is_recounting, .. }, tallied, done: answer } => {
                     self.metrics.verdicts.inc_by(verdicts.len() as u64);
                     verdicts.into_iter().try_for_each(|verdict| batch.verdict(verdict))?;
                     for changes in marks {
                         batch.marks(changes);
                     }
-                    batch.tallied(tallied, self.watchers.policy);
+                    // The row names no policy until the recount has ended, so that a restart repeats it.
+                    batch.tallied(tallied, if is_recounting { Digest::of(b"") } else { self.watchers.policy });
                     done.push(((), answer));
                 }
                 Request::Blobs(files, answer) => blobs.push((files, answer)),
@@ -316,7 +317,12 @@ impl Actor {
 
 /// Hands the tally everything that is due now or later. Returns the number of slots that are due now.
 pub(crate) fn resume_tally(writer: &Writer, untallied: &Untallied, policy: Digest) -> Result<usize, StoreError> {
-    let (open, store) = (writer.untallied(policy)?, writer.store());
+    let store = writer.store();
+    let (from, is_current) = store.tallied(policy)?;
+    if !is_current {
+        untallied.begin_recount();
+    }
+    let open = writer.untallied_from(from)?;
     let due = open.len();
     untallied.release(open);
     for (slot, until) in [store.open_commitments()?, store.grace_times()?, store.vouched_slots()?].concat() {

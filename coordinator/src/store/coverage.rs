@@ -4,7 +4,7 @@
 //! their number. It cannot add to the compared or rebuilt ones, and it cannot shorten a delay by more than a fast operator would.
 //! `docs/spec/http-api.md`, section "Coverage".
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::{Arc, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -25,6 +25,10 @@ const REUSE_FACTOR: u32 = 100;
 /// The longest time for which figures are reused.
 const REUSE_MAX: Duration = Duration::from_mins(5);
 
+/// An operator is behind if half of this many latest comparisons came more than [`BEHIND_SECONDS`] after the upload.
+const LATEST_COMPARISONS: usize = 100;
+const BEHIND_SECONDS: u32 = 3600;
+
 /// The figures for the releases that were uploaded in the last 24 hours.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
@@ -35,6 +39,9 @@ pub(crate) struct Coverage {
     pub(crate) registries: Vec<RegistryCoverage>,
     /// Whether there were too many reports, so that the earliest uploads are missing.
     pub(crate) truncated: bool,
+    /// The operators that have fallen behind, by name, each with the median delay of its latest comparisons in seconds.
+    #[serde(skip)]
+    pub(crate) behind: BTreeMap<String, u32>,
 }
 
 /// The figures for one type of registry.
@@ -86,6 +93,7 @@ impl Store {
             since: Timestamp::from_unix_seconds(since.into()),
             until: now.whole_seconds(),
             truncated: reports.len() >= REPORTS_MAX,
+            behind: quorum.behind(&reports),
             registries: quorum.count(reports),
         });
         let reuse_until = Instant::now() + (began.elapsed() * REUSE_FACTOR).min(REUSE_MAX);
@@ -111,6 +119,16 @@ impl Store {
 impl<'p> Quorum<'p> {
     fn of(policy: &'p Policy) -> Self {
         Self { policy, operators: policy.enrolled().iter().map(|operator| (report::operator_number(*operator), *operator)).collect() }
+    }
+
+    fn behind(&self, reports: &[Report]) -> BTreeMap<String, u32> {
+        let median_delay = |number: u64| {
+            let mut own: Vec<_> = reports.iter().filter(|report| report.operator == number && report.work == Work::Compared).collect();
+            own.sort_unstable_by_key(|report| report.uploaded.saturating_add(report.delay));
+            Covered::of(own.last_chunk::<LATEST_COMPARISONS>()?.iter().map(|report| report.delay).collect()).median_delay_seconds
+        };
+        let delays = self.operators.iter().filter_map(|(number, operator)| Some((self.policy.name_of(operator), median_delay(*number)?)));
+        delays.filter(|(_, delay)| *delay > BEHIND_SECONDS).collect()
     }
 
     fn count(&self, mut reports: Vec<Report>) -> Vec<RegistryCoverage> {
@@ -169,13 +187,25 @@ mod tests {
         SecretKey::from_seed(&[seed; 32]).operator_id()
     }
 
-    /// Counts under a policy in which two of the operators 1 to 3 must agree.
-    fn count(reports: Vec<Report>) -> RegistryCoverage {
+    /// A policy in which two of the operators 1 to 3 must agree.
+    fn policy() -> Policy {
         let mut text = "version = 1\nthreshold = 2\n".to_owned();
         for seed in 1..=3 {
             writeln!(text, "[[operator]]\nname = \"operator-{seed}\"\nkey = \"{}\"", operator(seed)).unwrap();
         }
-        Quorum::of(&Policy::parse(&text).unwrap()).count(reports).pop().unwrap()
+        Policy::parse(&text).unwrap()
+    }
+
+    fn count(reports: Vec<Report>) -> RegistryCoverage {
+        Quorum::of(&policy()).count(reports).pop().unwrap()
+    }
+
+    #[test]
+    fn an_operator_is_behind_until_its_latest_comparisons_are_quick_again() {
+        let reports =
+            |release| [compared(release, 1, 7200), compared(release, 2, 7200), Report { uploaded: 9000, ..compared(release, 2, 5) }];
+        let reports: Vec<_> = (0..100).flat_map(reports).chain([compared(0, 3, 7200)]).collect();
+        assert_eq!(Quorum::of(&policy()).behind(&reports), [("operator-1".to_owned(), 7200)].into());
     }
 
     fn compared(release: u64, seed: u8, delay: u32) -> Report {

@@ -6,7 +6,7 @@
 use quorate_proto::format::{Format, FormatError};
 
 /// The data folder as a whole: the file `format`.
-pub(crate) const DATA: Format = Format { name: "quorate-coordinator-data", version: 4 };
+pub(crate) const DATA: Format = Format { name: "quorate-coordinator-data", version: 5 };
 
 /// Stage files.
 pub(crate) const STAGE: Format = Format { name: "quorate-stage", version: 2 };

@@ -26,6 +26,8 @@ const STEPS: [Step; DATA.version as usize] = [
     |_| Ok(()),
     // The log may have comparisons, which an older release cannot read. The index has a new version for the rows of the coverage figures.
     |_| Ok(()),
+    // New full entry bundles are compressed. The earlier ones are read as they are.
+    |_| Ok(()),
 ];
 
 /// Reads the version of a data folder, and refuses a newer one. Changes nothing.

@@ -89,7 +89,7 @@ fn an_old_data_folder_opens_whole() {
         assert_eq!(store.kept_drills().unwrap().into_keys().map(|id| id.to_hex()).collect::<Vec<_>>(), [DRILL]);
         drop(writer);
         check(&paths).unwrap();
-        assert_eq!(fs::read_to_string(paths.format()).unwrap(), "quorate-coordinator-data/4\n");
+        assert_eq!(fs::read_to_string(paths.format()).unwrap(), "quorate-coordinator-data/5\n");
         fs::remove_dir_all(paths.index()).unwrap();
     }
 }
@@ -115,7 +115,7 @@ fn what_a_newer_release_wrote_is_named_and_nothing_is_changed() {
     let staged = paths.stage().join(format!("{:020}", SIZE - 1));
     let stage = fs::read(&staged).unwrap();
     let newer = [
-        (paths.format(), b"quorate-coordinator-data/5\nand more".to_vec(), "quorate-coordinator-data/4"),
+        (paths.format(), b"quorate-coordinator-data/6\nand more".to_vec(), "quorate-coordinator-data/5"),
         (staged, [b"quorate-stage/3\n", &stage[16..]].concat(), "quorate-stage/2"),
     ];
     fs::write(paths.lock(), b"").unwrap();

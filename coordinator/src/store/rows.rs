@@ -97,14 +97,14 @@ pub(crate) const ATTENTION_PREFIX: &[u8] = b"!/";
 pub(crate) const GRACE_PREFIX: &[u8] = b"G/";
 pub(crate) const WANTED_PREFIX: &[u8] = b"w/";
 
-/// The leaf that the tally has reached, with policy and version of the rules. Under others it starts again.
+/// The leaf that the tally has reached, with policy and version of the rules. Under others, all verdicts are counted again.
 pub(crate) fn tallied_value(leaf: u64, policy: Digest) -> Vec<u8> {
     [leaf.to_be_bytes().as_slice(), history::rules(policy, ENGINE).as_bytes()].concat()
 }
 
-pub(crate) fn read_tallied(value: &[u8], policy: Digest) -> Option<u64> {
+pub(crate) fn read_tallied(value: &[u8], policy: Digest) -> Option<(u64, bool)> {
     let (leaf, under) = value.split_first_chunk::<8>()?;
-    (under == history::rules(policy, ENGINE).as_bytes()).then(|| u64::from_be_bytes(*leaf))
+    Some((u64::from_be_bytes(*leaf), under == history::rules(policy, ENGINE).as_bytes()))
 }
 
 pub(crate) fn policy(digest: Digest) -> Vec<u8> {

@@ -205,8 +205,12 @@ impl Writer {
 
     /// Slots with results that verdicts under `policy` may not consider yet, each with the first such leaf.
     pub fn untallied(&self, policy: Digest) -> Result<BTreeMap<SlotKey, u64>, StoreError> {
-        let row = self.store.index.get(rows::TALLIED_KEY)?;
-        let from = row.and_then(|value| rows::read_tallied(&value, policy)).unwrap_or(0);
+        let (leaf, is_current) = self.store.tallied(policy)?;
+        self.untallied_from(if is_current { leaf } else { 0 })
+    }
+
+    /// The slots that the entries from a leaf on are about, each with the first such leaf.
+    pub(crate) fn untallied_from(&self, from: u64) -> Result<BTreeMap<SlotKey, u64>, StoreError> {
         let mut slots = BTreeMap::new();
         let declarations = self.store.declarations();
         for leaf in from..self.log.size() {

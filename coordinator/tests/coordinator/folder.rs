@@ -55,7 +55,7 @@ async fn a_newer_data_folder_is_refused_by_name_and_stays_as_it_is() {
     let started = binary().args(["run", "--config"]).arg(config).output().unwrap();
     for (code, said) in [(started.status.code(), String::from_utf8(started.stderr).unwrap()), (Some(2), place.check().unwrap_err())] {
         assert_eq!(code, Some(2), "{said}");
-        for part in [format.to_str().unwrap(), "quorate-coordinator-data/7", "quorate-coordinator-data/4", "run the newer release"] {
+        for part in [format.to_str().unwrap(), "quorate-coordinator-data/7", "quorate-coordinator-data/5", "run the newer release"] {
             assert!(said.contains(part), "no `{part}` in: {said}");
         }
     }

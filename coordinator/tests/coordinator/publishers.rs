@@ -93,3 +93,28 @@ async fn published_results_are_logged_once_and_a_tampered_release_raises_an_aler
     command(&place, &["remove", second]).unwrap();
     await_metrics(&running, |metrics| !metrics.contains(&failed)).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn following_a_publisher_takes_no_verdict_back_and_a_refused_entry_does_not_stall_its_import() {
+    let mut members: Vec<Member> = (1..=2).map(Member::new).collect();
+    let place = Place::new(&policy_v5(1, &members[..1]).replace("threshold = 1", "threshold = 'majority'"));
+    let mut running = place.start().await;
+    let tampered = artifact("tampered", "1.0", b"tampered");
+    running.submit(&[members[0].says(&tampered, different("clean", "steal.py"))]).await.unwrap();
+    running.await_state(&tampered.digest, "suspect").await;
+
+    let host = Server::start();
+    let [first, second] = ["first", "second"].map(|name| artifact(name, "1.0", name.as_bytes()));
+    let publication = run_job(&host, "team", &members[1], &[(&first, identical(&first))], None);
+    let words = ["add", "team", &format!("{}/team", host.url), "--every=1", &format!("--key={}", members[1].operator())];
+    assert!(command(&place, &words).unwrap().contains("2 of 2 operators"));
+    await_import(&running, "team", &publication).await;
+    running.await_state(&first.digest, "pending").await;
+    running.quiet().await;
+    running.await_state(&tampered.digest, "suspect").await;
+
+    // This file is at least a second newer. Its run has the same key, so the log refuses its entry as an equivocation.
+    tokio::time::sleep(Duration::from_secs(1)).await;
+    await_import(&running, "team", &run_job(&host, "team", &members[1], &[(&second, identical(&second))], None)).await;
+    assert!(std::fs::read_to_string(place.folder.path().join("stderr")).unwrap().contains("the log refused an entry"));
+}

@@ -156,6 +156,36 @@ async fn an_edited_policy_file_takes_effect_unless_it_is_invalid() {
     place.check().unwrap();
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn an_advisory_logs_only_the_verdict_that_it_changes_also_after_a_restart_with_plain_bundles() {
+    let mut network = Network::new(1);
+    let mut policy = network.policy(1);
+    let place = Place::new(&policy);
+    let mut running = place.start().await;
+    let files: Vec<_> = (0..300).map(|number| artifact(&format!("p{number}"), "1", "")).collect();
+    running.submit(&files.iter().map(|file| network.nodes[0].sign(file, identical(file))).collect::<Vec<_>>()).await.unwrap();
+    running.await_state(&files[299].digest, "reproduced").await;
+    let bundle = running.get("/tile/entries/000").await;
+    for (number, restarts) in [(299, false), (298, true)] {
+        let size = running.quiet().await.size;
+        policy = format!("{policy}[[advisory]]\nid = 'P-{number}'\npackage = 'pkg:pypi/p{number}'\nreason = 'a test'\n");
+        if restarts {
+            running.kill();
+            // Earlier releases have stored their bundles like this.
+            let path = place.data().join("log/tile/entries/000");
+            assert!(std::process::Command::new("gzip").arg("-d").arg(path.with_extension("gz")).status().unwrap().success());
+            assert_eq!(fs::read(path).unwrap(), bundle.1);
+        }
+        fs::write(place.folder.path().join("policy.toml"), &policy).unwrap();
+        running = if restarts { place.start().await } else { running };
+        running.await_state(&files[number].digest, "compromised").await;
+        assert_eq!(running.quiet().await.size, size + 2, "the policy and one verdict");
+    }
+    assert_eq!(running.get("/tile/entries/000").await, bundle);
+    running.stop();
+    place.check().unwrap();
+}
+
 async fn await_policy(running: &Running, policy: &str) {
     until("the policy is in force", async || text(running, "/api/v1/policy").await == policy).await;
 }

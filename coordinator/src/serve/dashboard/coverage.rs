@@ -18,6 +18,12 @@ pub(super) fn render(coverage: &Coverage, logs_comparisons: bool) -> Markup {
             }
         }
         @if !logs_comparisons { p { strong { "This coordinator does not log source comparisons." } } }
+        @for (name, seconds) in &coverage.behind {
+            p class="warn" {
+                strong { (words::plain(name, 64)) " is behind." }
+                " Its latest comparisons came about " (seconds / 60) " minutes after the upload."
+            }
+        }
         @if coverage.registries.is_empty() {
             p { "No operator has reported a release from these 24 hours." }
         } @else {

@@ -9,8 +9,6 @@ const PAGE: usize = 200;
 /// What is kept of each alert in force, newest first.
 pub(super) struct InForce<T> {
     pub(super) alerts: Vec<T>,
-    /// Whether there may be more.
-    pub(super) truncated: bool,
 }
 
 impl<T> InForce<T> {
@@ -19,21 +17,21 @@ impl<T> InForce<T> {
         store: &Store,
         filter: &Filter,
         [count_max, looks_max]: [usize; 2],
-        keep: impl Fn(VerdictView) -> T,
+        mut keep: impl FnMut(VerdictView) -> T,
     ) -> Result<Self, StoreError> {
         let (mut alerts, mut before) = (Vec::new(), None);
         for _ in 0..looks_max.div_ceil(PAGE) {
             let page = store.verdicts(&VerdictFilter { attention: true, before, limit: PAGE, ..VerdictFilter::default() })?;
-            alerts.extend(page.verdicts.into_iter().filter(|view| filter.matches(&view.verdict)).map(&keep));
+            alerts.extend(page.verdicts.into_iter().filter(|view| filter.matches(&view.verdict)).map(&mut keep));
             if alerts.len() > count_max {
                 alerts.truncate(count_max);
                 break;
             }
             before = page.next;
             if before.is_none() {
-                return Ok(Self { alerts, truncated: false });
+                break;
             }
         }
-        Ok(Self { alerts, truncated: true })
+        Ok(Self { alerts })
     }
 }

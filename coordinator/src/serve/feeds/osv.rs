@@ -7,7 +7,7 @@ use std::io::{Cursor, Write as _};
 use std::sync::Arc;
 
 use axum::extract::{Path, State};
-use axum::http::{StatusCode, header};
+use axum::http::header;
 use axum::response::IntoResponse;
 use quorate_proto::{Digest, PackageType, Purl, Timestamp};
 use quorate_tally::{Severity, State as VerdictState};
@@ -24,11 +24,8 @@ use crate::store::{StoreError, VerdictView};
 use crate::verdicts::advisories::{Bulletin, behind, in_force};
 use crate::verdicts::filter::Filter;
 
-/// Most alerts that are read for a database. Half a database would call the other half fine, so beyond this there is none.
-const ALERTS_MAX: usize = 20_000;
-
-/// Most records with those of advisories. A zip file without extensions has room for no more members.
-const RECORDS_MAX: usize = 65_534;
+/// The number of newest alerts whose records include the whole verdict, which would otherwise fill most of the archive.
+const DETAILED_MAX: usize = 20_000;
 
 /// The version of the schema that the records follow.
 const SCHEMA_VERSION: &str = "1.7.5";
@@ -61,20 +58,17 @@ pub(super) async fn database(State(app): State<App>, Path(ecosystem): Path<Strin
     let (policy, started) = (Arc::clone(&app.policy), app.started);
     let zip = app.read_long(move |store| {
         let known = store.declarations();
-        let mut found =
-            InForce::read(store, &filter, [ALERTS_MAX; 2], |view| Found::of_verdict(&view, &behind(&view.verdict, &policy, &known)))?;
+        let mut count = 0;
+        let mut found = InForce::read(store, &filter, [usize::MAX; 2], |view| {
+            count += 1;
+            Found::of_verdict(&view, &behind(&view.verdict, &policy, &known), count <= DETAILED_MAX)
+        })?;
         let advised = in_force(&policy, &known).filter_map(|bulletin| Found::of_advisory(bulletin, started));
         found.alerts.extend(advised.filter(|one| one.release.kind() == Some(kind)));
-        found.truncated |= found.alerts.len() > RECORDS_MAX;
         let records = by_release(found.alerts).into_values().map(|files| record(&files));
-        (!found.truncated)
-            .then(|| archive(records))
-            .transpose()
-            .map_err(|source| StoreError::Io { activity: "writing a zip archive", source })
+        archive(records).map_err(|source| StoreError::Io { activity: "writing a zip archive", source })
     });
-    let too_many = "more than 20,000 alerts, or 65,534 with advisories, are in force: read them as a stream";
-    let zip = zip.await?.ok_or_else(|| ApiError::new(StatusCode::INSUFFICIENT_STORAGE, "too-large", too_many))?;
-    Ok(([(header::CONTENT_TYPE, "application/zip")], zip))
+    Ok(([(header::CONTENT_TYPE, "application/zip")], zip.await?))
 }
 
 /// A zip archive without compression, which HTTP adds. The same files always give the same bytes.
@@ -92,7 +86,7 @@ fn archive(files: impl Iterator<Item = (String, Vec<u8>)>) -> std::io::Result<Ve
 }
 
 impl Found {
-    fn of_verdict(view: &VerdictView, advisories: &[Bulletin]) -> Self {
+    fn of_verdict(view: &VerdictView, advisories: &[Bulletin], is_detailed: bool) -> Self {
         let verdict = &view.verdict;
         let summary = match (advisories.first(), verdict.headline()) {
             (Some(bulletin), _) => advised(bulletin),
@@ -104,7 +98,7 @@ impl Found {
             rank: (verdict.state == VerdictState::Compromised, verdict.alarm()),
             summary,
             time: view.time,
-            verdict: Some(alert(view, advisories)),
+            verdict: is_detailed.then(|| alert(view, advisories)),
             advisory: None,
         }
     }
@@ -170,9 +164,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn records_with_one_id_are_all_kept() {
-        let bytes = archive(std::iter::repeat_n(("a.json".to_owned(), Vec::new()), 3)).unwrap();
-        assert_eq!(zip::ZipArchive::new(Cursor::new(bytes)).unwrap().len(), 3);
+    fn all_records_are_kept_even_with_one_id_or_beyond_the_limit_of_a_plain_zip_file() {
+        let bytes = archive(std::iter::repeat_n(("a.json".to_owned(), Vec::new()), 70_000)).unwrap();
+        assert_eq!(zip::ZipArchive::new(Cursor::new(bytes)).unwrap().len(), 70_000);
     }
 
     #[test]

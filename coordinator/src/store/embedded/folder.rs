@@ -10,6 +10,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use bytes::Bytes;
 use quorate_durable::found;
 
+use super::compressed;
 use super::publisher::Publisher;
 use crate::store::StoreError;
 use crate::store::files::{Disk, Paths, Point};
@@ -36,6 +37,11 @@ impl Folder {
         Self { paths: paths.clone(), log: paths.log(), publisher: Mutex::default() }
     }
 
+    /// Opens the compressed form of a file. Mirrors and earlier releases have written none.
+    fn compressed(&self, name: &str) -> io::Result<Option<File>> {
+        compressed::name_of(name).map_or(Ok(None), |name| found(File::open(self.log.join(name))))
+    }
+
     pub(super) fn publisher(&self) -> MutexGuard<'_, Publisher> {
         self.publisher.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -59,10 +65,13 @@ impl Objects for Folder {
     }
 
     fn get_log_file(&self, name: &str) -> io::Result<Bytes> {
-        fs::read(self.log.join(name)).map(Bytes::from)
+        self.compressed(name)?.map_or_else(|| fs::read(self.log.join(name)), compressed::read).map(Bytes::from)
     }
 
     fn get_log_range(&self, name: &str, range: Range<u32>) -> io::Result<Vec<u8>> {
+        if let Some(file) = self.compressed(name)? {
+            return compressed::read_range(file, range);
+        }
         let mut bytes = vec![0; range.len()];
         File::open(self.log.join(name))?.read_exact_at(&mut bytes, u64::from(range.start))?;
         Ok(bytes)

@@ -47,7 +47,8 @@ pub(crate) fn to_shared(paths: &Paths, key: LogKey, policy: &Path, shared: &Shar
     let blobs = found(fs::read_dir(paths.root().join("blobs")))?.into_iter().flatten().flatten().flat_map(|part| fs::read_dir(part.path()));
     let blobs = blobs.flatten().flatten().filter_map(|file| Digest::from_hex(file.file_name().to_str()?).ok()).map(|it| blob_name(&it));
     let read = |name: String| fs::read(paths.root().join(&name)).map(|bytes| (name, bytes));
-    shared.bucket.upload(files_of(head.size).chain(blobs).map(read)).context("copying the log")?;
+    let read_plain = |name: String| store.objects.get_log_file(name.trim_start_matches("log/")).map(|bytes| (name, Vec::from(bytes)));
+    shared.bucket.upload(files_of(head.size).map(read_plain).chain(blobs.map(read))).context("copying the log")?;
     shared.bucket.upload(CHECKPOINTS.into_iter().filter_map(|name| found(read(name.to_owned())).transpose()))?;
     copy_rows(&writer, shared).context("copying the index")?;
     copy_state(&store.state(), &shared.state())?;

@@ -9,8 +9,9 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use anyhow::{Context as _, ensure};
 use quorate_durable::{Flush, found};
 
-use super::{POLICY, State};
+use super::{POLICY, State, away};
 use crate::store::files::{Paths, successor, turn};
+use crate::store::log::unverified_head;
 use crate::store::policy_text::PolicyText;
 
 /// Where the policy in force is.
@@ -114,6 +115,21 @@ impl InForce {
 }
 
 impl State {
+    /// Returns the size of the log, for a command that runs beside the coordinator.
+    pub(crate) fn log_size(&self) -> io::Result<u64> {
+        match self {
+            Self::Files(root) => {
+                let paths = Paths::new(root);
+                let notes = [found(fs::read(paths.checkpoint()))?, found(fs::read(paths.waiting_checkpoint()))?];
+                Ok(notes.iter().flatten().filter_map(|note| unverified_head(note)).map(|head| head.size).max().unwrap_or(0))
+            }
+            Self::Table(database) => {
+                let rows = database.query("select size from quorate_register", &[]).map_err(away)?;
+                Ok(rows.first().map_or(0, |row| row.get::<_, i64>(0).cast_unsigned()))
+            }
+        }
+    }
+
     /// Whether another policy than `running` waits to take effect. An edit of the file alone is not announced, so it does not count.
     pub(crate) fn has_replaced_policy(&self, running: &[u8]) -> io::Result<bool> {
         match self {
