@@ -66,13 +66,12 @@ impl Forge {
 
 /// Normalises a URL to `https://host/owner/name`, where the owner may include subgroups. Returns `None` for an unknown host.
 pub fn repository(url: &str) -> Option<String> {
-    let is_for_the_web = url.trim_start_matches("git+").starts_with("http");
     match RepositoryUrl::parse(url)? {
         RepositoryUrl::Public(repository) => Some(repository),
         RepositoryUrl::SelfHosted { url, path } => {
             let mut hosts = Vec::from_iter(ADMITTED.read().unwrap_or_else(PoisonError::into_inner).clone());
             // An address for SSH does not show the web server's port, so a host that is listed with its port comes first.
-            hosts.sort_by_key(|forge| !is_for_the_web && forge.0.port().is_none());
+            hosts.sort_by_key(|forge| !is_web(&url) && forge.0.port().is_none());
             hosts.iter().find_map(|forge| forge.address(&url, &path))
         }
     }
@@ -111,8 +110,9 @@ mod tests {
             assert_eq!(repository(url), None, "{url}");
         }
         "own.example".parse::<Forge>().unwrap().admit();
-        assert_eq!(repository("ssh://git@own.example:22/team/n.git").unwrap(), address);
-        assert_eq!(repository("git@own.example:team/n.git").unwrap(), address);
+        for url in ["ssh://git@own.example:22/team/n.git", "git+ssh://git@own.example/team/n.git", "git@own.example:team/n.git"] {
+            assert_eq!(quorate_rules::packaging::npm::repository_in(url, repository).unwrap(), address, "{url}");
+        }
         "plain.example".parse::<Forge>().unwrap().admit();
         assert_eq!(repository("git://plain.example/n.git").unwrap(), "https://plain.example/n.git");
         assert_eq!(repository("https://plain.example/n"), None);

@@ -296,8 +296,11 @@ pub fn manifest(text: &[u8]) -> Value {
 pub fn repository_in(text: &str, repository: fn(&str) -> Option<String>) -> Option<String> {
     let text = text.trim();
     let text = text.strip_prefix("git+").unwrap_or(text);
-    let https =
-        |rest: &str| format!("https://{}", rest.rsplit_once('@').filter(|(user, _)| !user.contains('/')).map_or(rest, |(_, rest)| rest));
+    // An address for SSH stays one, because it says nothing about the web server's port.
+    let protocol = if text.starts_with("ssh://") { "ssh" } else { "https" };
+    let url_of = |rest: &str| {
+        format!("{protocol}://{}", rest.rsplit_once('@').filter(|(user, _)| !user.contains('/')).map_or(rest, |(_, rest)| rest))
+    };
     for (prefix, forge) in [("github:", "github.com"), ("gitlab:", "gitlab.com"), ("bitbucket:", "bitbucket.org")] {
         if let Some(rest) = text.strip_prefix(prefix) {
             return repository(&format!("https://{forge}/{rest}"));
@@ -309,11 +312,11 @@ pub fn repository_in(text: &str, repository: fn(&str) -> Option<String>) -> Opti
             if url::Url::parse(text).is_ok_and(|url| url.port().is_some() && url.path().trim_matches('/').contains('/')) {
                 return repository(text);
             }
-            return repository(&https(rest)).or_else(|| repository(&https(&rest.replacen(':', "/", 1))));
+            return repository(&url_of(rest)).or_else(|| repository(&url_of(&rest.replacen(':', "/", 1))));
         }
     }
     if let Some(rest) = text.strip_prefix("git@") {
-        return repository(&format!("https://{}", rest.replacen(':', "/", 1)));
+        return repository(&format!("ssh://{}", rest.replacen(':', "/", 1)));
     }
     let is_short = text.matches('/').count() == 1 && !text.contains(':');
     is_short.then(|| repository(&format!("https://github.com/{text}"))).flatten()
