@@ -25,12 +25,13 @@ async fn a_newcomer_builds_earlier_releases_of_the_list_and_accusations_first() 
     machine.run("quorate-coordinator", "watch add pkg:pypi/old --config c/coordinator.toml").await;
     machine.run("quorate-node", &format!("setup --yes --dir alpha --name alpha --no-start {}", machine.invitation().await)).await;
 
-    // The index has none of them, so a build only begins.
+    // The index has none of them, so the work on each only begins.
     let _node = Ending(start(&machine, "quorate-node", "alpha", "run --config alpha/node.toml"));
     logged(&machine, "alpha", "earlier releases of the network are queued files=2").await;
-    logged(&machine, "alpha", "build begins package=pkg:pypi/old@2").await;
+    logged(&machine, "alpha", "account begins package=pkg:pypi/old@2").await;
+    logged(&machine, "alpha", "build begins package=pkg:pypi/old@1").await;
     let log = read(&machine, "alpha.log");
-    assert!(log.split("build begins package=").nth(1).unwrap().starts_with("pkg:pypi/old@1") && !log.contains("unlisted"), "{log}");
+    assert!(log.split("account begins package=").nth(1).unwrap().starts_with("pkg:pypi/old@1") && !log.contains("unlisted"), "{log}");
     assert!(read(&machine, "alpha/data/catch-up.json").contains("\"since\""));
 
     // Founders that were behind accuse a release from before the join. They are too few now.

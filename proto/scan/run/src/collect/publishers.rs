@@ -61,6 +61,9 @@ impl Imported {
         let mut by_file: BTreeMap<&ArtifactId, Vec<Attestation<'_>>> = BTreeMap::new();
         for download in &downloads {
             let statements = download.publication.iter().flat_map(quorate_publishers::Publication::results);
+            // A result that may not replace a lost finding must not outvote it either.
+            let is_open = |file: &ArtifactId| download.lost_findings.iter().any(|lost| lost.artifact() == file);
+            let statements = statements.filter(|one| quorate_publishers::is_finding(one.result()) || !is_open(one.artifact()));
             let current = statements.map(|statement| Attestation { statement, is_current: download.check.problem.is_none() });
             let lost = download.lost_findings.iter().map(|statement| Attestation { statement, is_current: false });
             for attestation in current.chain(lost).filter(|one| names.contains(&one.statement.artifact().slot.package.name())) {
