@@ -4,7 +4,7 @@
 //! [`folder`] itself. Each batch has two durable writes: the stage file, and the swap. Files and rows are made durable later, when
 //! the store *settles*. Until then [`recover`] can derive them from the stage files.
 
-mod compressed;
+pub(super) mod compressed;
 mod folder;
 pub(super) mod index;
 pub(super) mod inspect;

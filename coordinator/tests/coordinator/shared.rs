@@ -199,7 +199,7 @@ async fn a_log_moves_there_and_back_to_the_byte_and_never_runs_in_both() {
     let files = |folder: &Path| {
         let mut files = BTreeMap::new();
         log_files(folder, folder, &mut files);
-        files
+        decompressed(files)
     };
     let of_bucket = || {
         let copy = tempfile::tempdir().unwrap();
@@ -292,4 +292,13 @@ fn wrong_settings_are_named_and_no_secret_is() {
     }
     postgres.sql("quorate", "update quorate_register set vkey = 'another.example/log+key'");
     assert!(command(&front_end(&first, &shared(&database, &bucket)), "run").unwrap_err().contains("has the log `another.example/log+key`"));
+}
+
+/// Returns the files of a log as clients get them.
+fn decompressed(mut files: BTreeMap<PathBuf, Vec<u8>>) -> BTreeMap<PathBuf, Vec<u8>> {
+    let compressed: Vec<_> = files.extract_if(.., |name, _| name.extension().is_some_and(|extension| extension == "gz")).collect();
+    for (name, bytes) in compressed {
+        std::io::copy(&mut flate2::read::GzDecoder::new(bytes.as_slice()), files.entry(name.with_extension("")).or_default()).unwrap();
+    }
+    files
 }

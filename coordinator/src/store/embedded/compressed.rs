@@ -24,11 +24,11 @@ const END: [u8; 2] = [3, 0];
 const LEVEL: Compression = Compression::new(3);
 
 /// Returns the name of the compressed file, if `name` is that of a full entry bundle.
-pub(super) fn name_of(name: &str) -> Option<String> {
+pub(in crate::store) fn name_of(name: &str) -> Option<String> {
     name.parse::<BundlePath>().is_ok_and(|path| path.width().is_full()).then(|| format!("{name}.gz"))
 }
 
-pub(super) fn compress(bundle: &[u8]) -> io::Result<Vec<u8>> {
+pub(in crate::store) fn compress(bundle: &[u8]) -> io::Result<Vec<u8>> {
     let mut chunks = Vec::new();
     for chunk in bundle.chunks(CHUNK_BYTES) {
         let mut encoder = DeflateEncoder::new(Vec::new(), LEVEL);
