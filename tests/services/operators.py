@@ -41,9 +41,6 @@ def check_node(company: Company, project: Path) -> None:
     company.run(f"{invitation} --name corp --dir ../../node --monitoring {MONITORING} --no-start", project)
     with (company.root / "node/node.toml").open("a") as settings:
         settings.write('\n[build]\ntoolchains = "machine"\n')
-    # The network's owner may not know that a name is private.
-    private = next(package for package in PACKAGES if package.kind == "pypi" and package not in PUBLIC)
-    company.run(f"quorate-coordinator watch add pkg:pypi/{private.name}@{HONEST} {config}", company.root)
     node = company.start("node", "quorate-node run --config node/node.toml", 9100)
 
     def has_logged(pattern: str) -> bool:
@@ -52,11 +49,15 @@ def check_node(company: Company, project: Path) -> None:
     for package in PUBLIC:
         for line in (f"result signed.*{package.name}@{HONEST}", f"accuses a release.*{package.name}@{HIJACKED}"):
             wait_for(f"`{line}` in the node's log", partial(has_logged, line))
-    wait_for("the node to refuse the private package", partial(has_logged, "a private package is not rebuilt"))
     assert not has_logged(f"accuses a release.*@{HONEST}")
-    assert_only_public(company.run("quorate-node feed --dir node/data").stdout)
     company.run(f"curl --fail-with-body -sS http://{MONITORING}/readyz")
+    # The network's owner may not know that a name is private.
+    private = f"pkg:pypi/corpbilling@{HONEST}"
+    company.run(f"quorate-coordinator watch add {private} {config}", company.root)
+    wait_for("/readyz to name the entry", lambda: "private names" in company.run(f"curl -sS http://{MONITORING}/readyz").stdout)
     check_gate(company, project)
+    assert_only_public(company.run("quorate-node feed --dir node/data").stdout)
+    assert not has_logged("corpbilling")
     node.terminate()
     node.wait()
 
