@@ -40,6 +40,7 @@ mod spdx;
 mod syntax;
 pub mod target;
 mod text;
+pub mod unanswered;
 
 pub use address::without_secrets;
 pub use digest::Digest;
@@ -48,7 +49,7 @@ pub use entry::{Entry, Source};
 pub use format::Format;
 pub use go::{lists_indirect_modules as go_lists_indirect_modules, standard_library as go_standard_library};
 pub use installation::Installation;
-pub use npm::{Pin, bun::pins as bun_pins, lock::pins as npm_pins, pnpm::pins as pnpm_pins, unanswered, yarn::pins as yarn_pins};
+pub use npm::{Pin, bun::pins as bun_pins, lock::pins as npm_pins, pnpm::pins as pnpm_pins, yarn::pins as yarn_pins};
 pub use origin::Origin;
 pub use private::{Privacy, PrivateScopes, RegistryUrl};
 pub use target::Target;

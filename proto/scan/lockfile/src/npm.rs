@@ -3,7 +3,6 @@
 pub(crate) mod bun;
 pub(crate) mod lock;
 pub(crate) mod pnpm;
-pub mod unanswered;
 pub(crate) mod yarn;
 
 use percent_encoding::percent_decode_str;

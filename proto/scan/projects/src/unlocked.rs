@@ -120,7 +120,7 @@ fn change_of_lock(lock: &File, folder: &Earlier) -> Option<Item> {
     }
     let requests = |open: Open<'_>| {
         let [text, manifest, settings] = inputs.each_ref().map(|path| open(path).ok().and_then(|bytes| decode(&bytes)).unwrap_or_default());
-        let manifest = Manifest::parse("package.json", &manifest);
+        let manifest = Manifest::parse("package.json", &manifest).filter(|_| family(&lock.path) == family(&inputs[1]));
         let overridden: BTreeSet<_> = manifest.iter().flat_map(Manifest::overridden).collect();
         let ignores_peers = settings.lines().any(|line| line.replace(' ', "") == "legacy-peer-deps=true");
         let mut all = unanswered::unanswered(&lock.path.file_name().unwrap_or_default().to_string_lossy(), &text);

@@ -8,10 +8,10 @@ use quorate_proto::PackageType;
 use serde_json::Value;
 
 use super::{Declared, MARKER_BYTES_MAX, Manifest, Role, overridden_by, split_requirement};
-use crate::npm::unanswered::{installed_for, npm_document};
 use crate::npm::{is_in_range, is_local};
 use crate::python::normal;
 use crate::syntax::{from_toml, from_yaml, members};
+use crate::unanswered::{installed_for, npm_document};
 use crate::{Entry, Source};
 
 /// The versions of each package. `None` stands for any version.

@@ -465,6 +465,9 @@ fn removing_a_package_that_another_one_may_need_counts() {
     ] {
         assert_eq!(is_reported(&[], path, &form.replace("CORE", core), &form.replace("CORE", "")), counts, "{form}");
     }
+    let of_npm = [("package.json", r#"{"overrides": {"core": "1"}}"#), ("package-lock.json", &npm_lock("1.2.0", ""))];
+    let before = two_versions.replace("CORE", &of_cargo("core").replace("1.0.0", "2.0.0"));
+    assert!(is_reported(&of_npm, "Cargo.lock", &before, &two_versions.replace("CORE", "")));
 }
 
 #[test]

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
-use super::{is_in_range, is_local, split};
+use crate::npm::{is_in_range, is_local, split};
 use crate::syntax::{check_depth, from_json, from_toml, from_yaml, members};
 
 /// A dependency of a locked package.
