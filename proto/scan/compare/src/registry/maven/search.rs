@@ -46,12 +46,22 @@ fn repository_in(text: &str) -> Option<String> {
     }
     // Strip the user from an SSH URL such as `git@host:owner/name`, with or without a leading `ssh://`.
     let rest = rest.split_once('@').map_or(rest, |(_, rest)| rest);
-    repository(&format!("https://{rest}")).or_else(|| repository(&format!("https://{}", rest.replacen(':', "/", 1))))
+    // An address for SSH stays one, because it says nothing about the web server's port.
+    let protocol = if text.starts_with("ssh://") || text.starts_with("git@") { "ssh" } else { "https" };
+    repository(&format!("{protocol}://{rest}")).or_else(|| repository(&format!("{protocol}://{}", rest.replacen(':', "/", 1))))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_ssh_address_gets_the_port_of_its_listed_host() {
+        "jars.example:3000".parse::<crate::git::address::Forge>().expect("a host").admit();
+        for text in ["scm:git:git@jars.example:team/demo.git", "scm:git:ssh://git@jars.example:22/team/demo.git"] {
+            assert!(repository_in(text).is_some_and(|address| address.starts_with("https://jars.example:3000/team/demo")), "{text}");
+        }
+    }
 
     #[test]
     fn the_usual_spellings_of_a_repository_are_read() {
