@@ -98,6 +98,12 @@ impl Manifest {
         dependency_values(&self.document) == dependency_values(&other.document)
     }
 
+    /// Returns whether they are also equal in the settings that choose among those dependencies.
+    pub fn resolves_like(&self, other: &Self) -> bool {
+        let settings = ["/features", "/workspace/members", "/workspace/exclude", "/tool/uv", "/tool/pip-tools"];
+        self.has_dependencies_of(other) && settings.iter().all(|key| self.document.pointer(key) == other.document.pointer(key))
+    }
+
     /// Lists what the manifest asks for, apart from the project's own directories.
     pub fn declared(&self) -> BTreeSet<Declared> {
         match self.kind {

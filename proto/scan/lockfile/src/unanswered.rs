@@ -10,13 +10,15 @@ use crate::npm::{is_in_range, is_local, split};
 use crate::syntax::{check_depth, from_json, from_toml, from_yaml, members};
 
 /// A dependency of a locked package.
-#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Request {
     /// The name of the dependency.
     pub name: String,
     range: String,
     /// Whether it is a peer dependency, which npm can be told to ignore.
     pub is_peer: bool,
+    /// Whether the lock file has another version in its place, which an override in `package.json` can explain.
+    pub has_other_version: bool,
 }
 
 /// Returns whether [`unanswered`] reads files of this name. The reader of Yarn 1 finds its own unanswered requests.
@@ -59,12 +61,13 @@ fn of_npm(lock: &Value) -> BTreeSet<Request> {
     for (path, entry) in members(packages).filter(|(path, entry)| path.contains("node_modules/") && entry["inBundle"] != true) {
         for request in ["dependencies", "optionalDependencies", "peerDependencies"].into_iter().flat_map(|table| requests(entry, table)) {
             let range = request.range.strip_prefix("npm:").map_or(request.range.as_str(), |alias| split(alias).1);
-            let is_answered = match found_from(path, &request.name, packages) {
+            let answer = found_from(path, &request.name, packages);
+            let is_answered = match answer {
                 Some(answer) => answer["version"].as_str().and_then(|version| is_in_range(version, range)) != Some(false),
                 None if request.is_peer => entry["peerDependenciesMeta"][&request.name]["optional"] == true,
                 None => entry["bundleDependencies"].as_array().is_some_and(|names| names.iter().any(|name| *name == request.name)),
             };
-            found.extend((!is_answered).then_some(request));
+            found.extend((!is_answered).then_some(Request { has_other_version: answer.is_some(), ..request }));
         }
     }
     found
@@ -80,18 +83,21 @@ fn of_pnpm(lock: &Value) -> Vec<Request> {
     all.filter(|request| !is_answered(request)).collect()
 }
 
-/// Bun names a nested package by the packages above it, as in `a/@scope/b`.
+/// Bun names a nested package by the packages above it, as in `a/@scope/b`. It discards the whole file if any reference is unanswered.
 fn of_bun(lock: &Value) -> Vec<Request> {
     let packages = &lock["packages"];
+    let installed = members(packages).flat_map(|(path, parts)| parts.as_array().into_iter().flatten().map(|part| (path.as_str(), part)));
+    let own = members(&lock["workspaces"]).map(|(_, manifest)| (manifest["name"].as_str().unwrap_or_default(), manifest));
     let mut found = Vec::new();
-    for (path, parts) in members(packages) {
-        let is_answered = |Request { name, .. }: &Request| {
+    for (path, manifest) in installed.chain(own) {
+        let is_answered = |Request { name, is_peer, .. }: &Request| {
             let ends = [path.len()].into_iter().chain(path.rmatch_indices('/').map(|(at, _)| at));
-            ends.map(|end| format!("{}/{name}", &path[..end])).chain([name.clone()]).any(|key| packages.get(key).is_some())
+            let is_optional = *is_peer && manifest["optionalPeers"].as_array().is_some_and(|peers| peers.iter().any(|peer| peer == name));
+            is_optional || ends.map(|end| format!("{}/{name}", &path[..end])).chain([name.clone()]).any(|key| packages.get(key).is_some())
         };
-        for manifest in parts.as_array().into_iter().flatten() {
-            let all = requests(manifest, "dependencies").chain(requests(manifest, "optionalDependencies"));
-            found.extend(all.filter(|request| !is_answered(request)));
+        for table in ["dependencies", "devDependencies", "optionalDependencies", "peerDependencies"] {
+            // npm's setting that ignores peers does not apply to Bun.
+            found.extend(requests(manifest, table).filter(|request| !is_answered(request)).map(|open| Request { is_peer: false, ..open }));
         }
     }
     found
@@ -105,7 +111,7 @@ fn of_cargo(lock: &Value) -> BTreeSet<Request> {
     let unanswered = |dependency: &Value| {
         let mut words = dependency.as_str()?.split(' ');
         let (name, version) = (words.next()?, words.next().unwrap_or_default());
-        (!answers.contains(&(name, version))).then(|| Request { name: name.to_owned(), range: version.to_owned(), is_peer: false })
+        (!answers.contains(&(name, version))).then(|| Request { name: name.to_owned(), range: version.to_owned(), ..Request::default() })
     };
     packages.iter().filter_map(|package| package["dependencies"].as_array()).flatten().filter_map(unanswered).collect()
 }
@@ -117,7 +123,9 @@ fn of_yarn(lock: &Value) -> Vec<Request> {
         let is_of_registry = range.starts_with("npm:") || !range.contains([':', '/']);
         !is_of_registry || [format!("{name}@{range}"), format!("{name}@npm:{range}")].iter().any(|key| keys.contains(key.as_str()))
     };
-    members(lock).flat_map(|(_, entry)| requests(entry, "dependencies")).filter(|request| !is_answered(request)).collect()
+    let names: BTreeSet<_> = keys.iter().map(|key| split(key).0).collect();
+    let open = members(lock).flat_map(|(_, entry)| requests(entry, "dependencies")).filter(|request| !is_answered(request));
+    open.map(|request| Request { has_other_version: names.contains(request.name.as_str()), ..request }).collect()
 }
 
 fn requests<'e>(entry: &'e Value, table: &'e str) -> impl Iterator<Item = Request> + 'e {
@@ -127,5 +135,6 @@ fn requests<'e>(entry: &'e Value, table: &'e str) -> impl Iterator<Item = Reques
         name: name.clone(),
         range: text(range),
         is_peer: table == "peerDependencies",
+        has_other_version: false,
     })
 }

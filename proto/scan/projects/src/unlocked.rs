@@ -16,7 +16,7 @@ use crate::earlier::Earlier;
 use crate::locks::script_of;
 use crate::names::{family, lock_family};
 use crate::read::is_missing;
-use crate::removals::{Removal, may_need_less};
+use crate::removals::{Removal, changes_extras, may_need_less};
 use crate::search::Found;
 use crate::tracked::Tracked;
 
@@ -120,11 +120,11 @@ fn change_of_lock(lock: &File, folder: &Earlier) -> Option<Item> {
     }
     let requests = |open: Open<'_>| {
         let [text, manifest, settings] = inputs.each_ref().map(|path| open(path).ok().and_then(|bytes| decode(&bytes)).unwrap_or_default());
-        let manifest = Manifest::parse("package.json", &manifest).filter(|_| family(&lock.path) == family(&inputs[1]));
+        let manifest = Manifest::parse("package.json", &manifest);
         let overridden: BTreeSet<_> = manifest.iter().flat_map(Manifest::overridden).collect();
         let ignores_peers = settings.lines().any(|line| line.replace(' ', "") == "legacy-peer-deps=true");
         let mut all = unanswered::unanswered(&lock.path.file_name().unwrap_or_default().to_string_lossy(), &text);
-        all.retain(|request| !(overridden.contains(&request.name) || (request.is_peer && ignores_peers)));
+        all.retain(|request| !((request.has_other_version && overridden.contains(&request.name)) || (request.is_peer && ignores_peers)));
         all
     };
     let now = Some(requests(&|path| lock.open(path))).filter(|now| !now.is_empty())?;
@@ -151,12 +151,14 @@ fn changed_files<'f>(folder: &Earlier, now: &'f Found, then: &'f Found) -> BTree
 fn of_removals(folder: &Earlier, now: &Found, changed: &BTreeSet<&Path>, notes: &mut BTreeSet<String>) -> Vec<Item> {
     let mut items = Vec::new();
     for lock in now.files.iter().filter(|file| changed.contains(file.path.as_path())) {
-        let Some(Removal { names, needs_changed_manifest, strict_option }) = Removal::of(lock, folder) else { continue };
+        let Some(Removal { names, needs_changed_manifest, required_by, strict_option }) = Removal::of(lock, folder) else { continue };
         let input = lock.path.with_extension("in");
         let manifests = changed.iter().copied().filter(|other| *other != lock.path && family(other) == family(&lock.path));
-        let has_changed_manifest = manifests.chain([input.as_path()]).any(|manifest| may_need_less(manifest, lock, folder));
+        let manifests: Vec<_> = manifests.chain([input.as_path()]).collect();
+        let is_still_required = required_by.iter().any(|parent| !manifests.iter().any(|file| changes_extras(parent, file, lock, folder)));
+        let has_changed_manifest = manifests.iter().any(|manifest| may_need_less(manifest, lock, folder));
         let names = listed(&names);
-        if needs_changed_manifest && !has_changed_manifest {
+        if is_still_required || (needs_changed_manifest && !has_changed_manifest) {
             items.push(for_review(lock, format!("it drops the pin of {names} for no visible reason, so a client may install any version")));
         } else {
             let file = lock.path.display();
