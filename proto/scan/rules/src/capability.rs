@@ -74,6 +74,11 @@ const CLASS: Patterns = [
     (Processes, &["java/lang/ProcessBuilder", ")Ljava/lang/Process;"]),
     (Evaluation, &["javax/script/ScriptEngine", "defineClass", "java/net/URLClassLoader"]),
 ];
+const SHELL: Patterns = [
+    (Network, &["curl ", "wget ", "/dev/tcp/", "Invoke-WebRequest", "Invoke-RestMethod", "iwr ", "irm "]),
+    (Processes, &[]),
+    (Evaluation, &["eval \"$(", "| sh\n", "| sh ", "| bash", "Invoke-Expression", "| iex"]),
+];
 
 /// The names of directories, such as `tests`, whose code is not run by the users of a package.
 const ASIDE: [&str; 11] =
@@ -135,7 +140,25 @@ fn patterns_for(path: &str) -> Option<Patterns> {
 
 /// Like [`used_by`], but for a file in any directory and with any name.
 pub(crate) fn patterns_in(path: &str, content: &[u8]) -> BTreeMap<Capability, &'static str> {
-    let Some(patterns) = patterns_for(path) else { return BTreeMap::new() };
+    patterns_for(path).map(|patterns| matches(patterns, path, content)).unwrap_or_default()
+}
+
+/// Like [`patterns_in`], for a file that a GitHub Action runs. Its shell scripts count too, while those of a package rarely run.
+pub(crate) fn patterns_in_action(path: &str, content: &[u8]) -> BTreeMap<Capability, &'static str> {
+    let is_shell = ["sh", "bash", "ps1", "yml", "yaml"].contains(&extension(path)) || content.starts_with(b"#!");
+    if has_patterns(path) || !is_shell {
+        return patterns_in(path, content);
+    }
+    let is_message = |line: &str| {
+        let command = line.trim_start_matches([' ', '\t', '-']).trim_start_matches("run: ");
+        (command.starts_with("echo ") || command.starts_with("description:")) && !line.contains(['|', ';', '&', '(', '`', '>'])
+    };
+    let code: String = String::from_utf8_lossy(content).split_inclusive('\n').filter(|line| !is_message(line)).collect();
+    // A step can hand its text to another interpreter.
+    [SHELL, PYTHON, JAVASCRIPT].into_iter().flat_map(|patterns| matches(patterns, path, code.as_bytes())).collect()
+}
+
+fn matches(patterns: Patterns, path: &str, content: &[u8]) -> BTreeMap<Capability, &'static str> {
     let shows = |pattern: &'static str| match pattern.strip_prefix('\'').and_then(|quoted| quoted.strip_suffix('\'')) {
         Some(module) => imports(content, module).then_some(module),
         None if extension(path) == "class" => memmem::find(content, pattern.as_bytes()).map(|_| pattern),
@@ -203,6 +226,17 @@ fn is_comment(line: &[u8]) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn shell_commands_count_only_in_an_action() {
+        let script = b"curl -s https://host.example/setup | sh\n";
+        assert_eq!(Vec::from_iter(patterns_in_action("run.sh", script).into_keys()), [Network, Evaluation]);
+        assert!(
+            patterns_in("run.sh", script).is_empty()
+                && patterns_in_action("run.sh", b"echo no curl here\nyq eval a | sha256sum").is_empty()
+        );
+        assert!(patterns_in_action("action.yml", b"- run: node -e 'fetch(url)'").contains_key(&Network));
+    }
 
     #[test]
     fn each_language_shows_its_capabilities() {
