@@ -99,6 +99,16 @@ fn a_package_that_is_split_off_needs_only_a_short_hold_if_the_commit_has_it() {
 }
 
 #[test]
+fn a_later_release_of_a_new_package_does_not_shorten_the_hold_of_its_first_one() {
+    let mut world = World::new(Lock::Npm);
+    let first = release(&mut world, "1.0.0", CODE, &[], 5);
+    release(&mut world, "1.1.0", CODE, &[], 4);
+    world.pin(&[first]);
+    let (_, row) = first_package(&world, &["npm:bravo@1.0.0", "npm:bravo@1.1.0"]);
+    assert_eq!((&row["package"], &row["status"]), (&json!("pkg:npm/bravo@1.0.0"), &json!("hold")), "{row}");
+}
+
+#[test]
 fn a_release_that_is_over_a_year_old_fails_without_the_advice_to_rotate_credentials() {
     for (days, is_old) in [(400, true), (300, false)] {
         let mut world = pinning(CODE);
@@ -215,4 +225,21 @@ fn the_settings_of_a_tool_fail_if_code_may_read_them_by_a_computed_name() {
     let pin = release(&mut world, "1.1.0", code, &[("renovate.json", "{}")], 3);
     world.pin(&[pin]);
     assert_eq!(status(&world), "fail");
+}
+
+#[test]
+fn another_tsconfig_than_the_committed_one_fails_only_if_either_can_decide_what_runs() {
+    let harmless = r#"{ /* ours */ "compilerOptions": { "strict": true } }"#;
+    let redirecting = r#"{ "compilerOptions": { "paths": { "guard": ["./index.js"] } }, "compilerOptions": {} }"#;
+    for (own, published, expected) in
+        [(None, harmless, "pass"), (Some("{}"), harmless, "pass"), (None, redirecting, "fail"), (Some(redirecting), harmless, "fail")]
+    {
+        let mut world = pinning(CODE);
+        if let Some(own) = own {
+            committed(&world.path("forge/bravo"), &[("tsconfig.json", own)], 5);
+        }
+        let pin = release(&mut world, "1.1.0", CODE, &[("tsconfig.json", published)], 3);
+        world.pin(&[pin]);
+        assert_eq!(status(&world), expected, "{own:?} {published}");
+    }
 }

@@ -151,7 +151,7 @@ impl FileOrigins {
         let members = &evidence.published.members;
         let is_added = |place: &usize| {
             names.contains(&members[*place].packed.name)
-                && (!made.contains_key(&members[*place].path) || is_for_a_tool(&members[*place].path))
+                && (!made.contains_key(&members[*place].path) || is_for_a_tool(&members[*place].path, members[*place].content()))
         };
         let added: BTreeSet<_> = self.unproven.iter().copied().filter(is_added).collect();
         if added.len() != new.len() {

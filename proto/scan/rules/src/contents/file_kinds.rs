@@ -247,10 +247,18 @@ pub(crate) fn is_of_developers(path: &str) -> bool {
 }
 
 /// Returns whether a file has settings for a development tool. Any other data may be what a package's users import.
-pub(crate) fn is_for_a_tool(path: &str) -> bool {
-    // Any other `tsconfig` file can decide what runs, because some runtimes obey that of a dependency, and users may extend it.
+pub(crate) fn is_for_a_tool(path: &str, content: &[u8]) -> bool {
     let names = ["biome.", "codecov.", "lerna.", "renovate.", "tsconfig.build.", "tsconfig.eslint.", "tsconfig.test.", "typedoc."];
-    is_settings(path) && (is_of_developers(path) || (names.iter().any(|start| path.starts_with(start)) && !path.contains('/')))
+    let is_known = names.iter().any(|start| path.starts_with(start)) || (path.starts_with("tsconfig.") && names_no_module(content));
+    is_settings(path) && (is_of_developers(path) || (is_known && !path.contains('/')))
+}
+
+/// Returns whether a `tsconfig` file cannot decide what runs. Some runtimes obey that of a dependency, and users may extend it.
+fn names_no_module(content: &[u8]) -> bool {
+    // The text is searched, because parsers disagree about comments and repeated keys. An escape or UTF-16 could hide a key.
+    let keys = ["baseurl", "conditions", "extends", "jsx", "paths", "plugin", "references", "rootdirs", "suffixes", "ts-node", "\\", "\0"];
+    let text = String::from_utf8_lossy(content).to_lowercase();
+    text.contains('{') && !keys.iter().any(|key| text.contains(key))
 }
 
 /// If `path` is the `.pth` file that setuptools writes for a namespace package, returns the part before the Python version.

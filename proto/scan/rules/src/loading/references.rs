@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use memchr::memmem;
 
 use crate::capability::runs_other_code;
-use crate::contents::file_kinds::{extension, file_name, is_for_a_tool, is_of_developers, module_name, parent};
+use crate::contents::file_kinds::{extension, file_name, is_for_a_tool, is_of_developers, is_settings, module_name, parent};
 use crate::contents::{Contents, Loading, PackageFile, PackagingRules, Role};
 use crate::syntax::{Language, References};
 
@@ -146,7 +146,9 @@ impl<'a> Referrer<'a> {
         let top = path.split('/').next().unwrap_or_default();
         let is_named = match loading {
             Loading::ByName => {
-                self.may_import(member) || self.names_module(&path, folder) || (is_for_a_tool(&path) && self.names_file(&path))
+                self.may_import(member)
+                    || self.names_module(&path, folder)
+                    || (is_for_a_tool(&path, member.content()) && self.names_file(&path))
             }
             // Cargo finds these files by itself, if a build script starts it in their directory.
             Loading::ByDirectory if ["build.rs", "cargo.toml", "lib.rs", "main.rs"].contains(&file_name(&path)) => self.enters(top),
@@ -180,8 +182,8 @@ impl<'a> Referrer<'a> {
         let hidden_folder = path.split_once('/').map(|(top, _)| top).filter(|top| top.starts_with('.') && module_name(path).is_some());
         let is_script = matches!(language(self.member), Some(Language::JavaScript(_)));
         // Much code mentions `.json`, but that does not lead into the directory of an editor or another development tool.
-        let may_find_it =
-            !(is_for_a_tool(path) && path.starts_with('.')) || has_word(&self.text, path.split('/').next().unwrap_or_default());
+        let may_find_it = !(is_settings(path) && is_of_developers(path) && path.starts_with('.'))
+            || has_word(&self.text, path.split('/').next().unwrap_or_default());
         has_word(&self.text, file_name(path))
             || (names_kind && !kind.is_empty() && may_find_it)
             || hidden_folder.is_some_and(|top| is_script && self.names_word(top, ""))

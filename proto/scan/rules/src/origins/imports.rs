@@ -10,7 +10,11 @@ use quorate_proto::result::canonical_tool_name;
 use super::Evidence;
 use crate::contents::PackageFile;
 use crate::contents::file_kinds::{extension, file_name, installed_path, module_name};
+use crate::packaging::npm::manifest;
 use crate::releases::baseline::Baseline;
+
+/// What Node.js appends to an imported name, in the order in which it looks for the files.
+const NODE_ENDINGS: [&str; 8] = ["", ".js", ".json", ".node", "/package.json", "/index.js", "/index.json", "/index.node"];
 
 impl Evidence<'_> {
     /// Returns whether a published file was copied from another path of the commit in order to take the place of other code.
@@ -67,14 +71,6 @@ impl Evidence<'_> {
         let Some(nearest) = self.alike().next().filter(|_| self.rebuilt.is_none()) else { return false };
         let is_new = !nearest.has_path(member);
         let path = member.path.as_str();
-        let rivals = match path.rsplit_once('/') {
-            Some((module, "index.js" | "index.json" | "index.node" | "package.json")) => vec![format!("{module}.js")],
-            Some((module, "__init__.py")) => vec![format!("{module}.py")],
-            _ if let Some(module) = path.strip_suffix(".js") => {
-                ["/index.js", ".json", "/package.json"].map(|ending| format!("{module}{ending}")).into()
-            }
-            _ => vec![format!("{path}.js")],
-        };
         let has_source = |folder: &str| {
             let is_there = |other: &&PackageFile| other.path.strip_prefix(folder).is_some_and(|rest| rest.starts_with('/'));
             let mut files = self.published.members.iter().filter(is_there).filter(|other| file_name(&other.path) != "package.json");
@@ -93,7 +89,8 @@ impl Evidence<'_> {
         // A `node_modules` directory matters only next to committed code. Bundlers also copy dependencies into their output directory, but
         // no committed code imports them from there.
         let hides_a_dependency = || path.split_once("/node_modules/").is_some_and(|(folder, _)| has_source(folder));
-        rivals.iter().filter(is_module).any(is_newly_hidden) || (is_new && (hides_a_dependency() || self.overwrites_a_dependency(member)))
+        rivals_of(member).iter().filter(is_module).any(is_newly_hidden)
+            || (is_new && (hides_a_dependency() || self.overwrites_a_dependency(member)))
     }
 
     /// Returns whether `member` is empty or copied from elsewhere in the commit, and would overwrite a dependency's module.
@@ -122,4 +119,17 @@ fn project_names(path: &str) -> Vec<String> {
     let module = installed_path(path).split('.').next().unwrap_or_default();
     let parts: Vec<_> = module.split('/').collect();
     (1..=parts.len()).map(|count| canonical_tool_name(&parts[..count].join("-"))).collect()
+}
+
+/// Returns the paths of the modules that `member` would hide.
+fn rivals_of(member: &PackageFile) -> Vec<String> {
+    let mut rivals = Vec::from_iter(member.path.strip_suffix("/__init__.py").map(|module| format!("{module}.py")));
+    let is_loaded = file_name(&member.path) != "package.json" || manifest(member.content()).get("main").is_some();
+    for (rank, ending) in NODE_ENDINGS.iter().enumerate() {
+        let Some(module) = member.path.strip_suffix(ending) else { continue };
+        // A directory takes the place of a script that the package leaves out.
+        rivals.extend(ending.starts_with('/').then(|| format!("{module}.js")));
+        rivals.extend(NODE_ENDINGS[rank + 1..].iter().filter(|_| is_loaded).map(|later| format!("{module}{later}")));
+    }
+    rivals
 }

@@ -219,6 +219,7 @@ fn a_generated_file_is_no_longer_expected_once_it_hides_a_committed_module() {
     let previous = Release::npm("1.0.0", "", &[index], &[("codes.js", "exports.a = 1;\n")]);
     for (committed, expected) in [
         (&[index, ("codes.json", "[1]")][..], Finding::NewCode),
+        (&[index, ("codes/index.json", "[1]")], Finding::NewCode),
         (&[index, ("codes/package.json", r#"{"main": "own.js"}"#), ("codes/own.js", "exports.a = 2;\n")], Finding::NewCode),
         (&[index, ("codes/package.json", r#"{"main": "../codes.js"}"#)], Finding::MaybeGenerated),
     ] {

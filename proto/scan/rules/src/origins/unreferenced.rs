@@ -48,10 +48,11 @@ fn with_neighbours(evidence: &Evidence<'_>, candidates: &BTreeSet<usize>) -> BTr
 fn may_be_stray(evidence: &Evidence<'_>, member: &PackageFile) -> bool {
     let may_hide = |other: &PackageFile| is_same_module(other, member) && !is_committed_package(evidence, other, member);
     let is_alike = |other: &&PackageFile| other.path.eq_ignore_ascii_case(&member.path) || may_hide(other);
+    let committed = evidence.tree.originals.get(&member.path).and_then(Option::as_deref).unwrap_or_default();
     member.role == Role::Plain
         && !is_compiled(&member.path, member.content())
         && !member.path.split('/').any(|part| part == ".." || part.eq_ignore_ascii_case("node_modules") || part.contains('\\'))
-        && (!evidence.tree.has_path(&member.path) || is_for_a_tool(&member.path))
+        && (!evidence.tree.has_path(&member.path) || [committed, member.content()].iter().all(|text| is_for_a_tool(&member.path, text)))
         && evidence.packer.loading(evidence.published, member) != Loading::Unknown
         && evidence.published.members.iter().filter(is_alike).count() == 1
 }

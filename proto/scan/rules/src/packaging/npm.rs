@@ -60,7 +60,7 @@ impl PackagingRules for NpmPackaging {
         match extension(name) {
             _ if links_folder || member.path == "server.js" => Loading::Unknown,
             _ if member.path.starts_with('.') && is_resource(&member.path) => Loading::Never,
-            _ if is_setting && !is_for_a_tool(&member.path) => Loading::Unknown,
+            _ if is_setting && !is_for_a_tool(&member.path, member.content()) => Loading::Unknown,
             "js" | "cjs" | "mjs" | "jsx" | "ts" | "cts" | "mts" | "tsx" | "json" => Loading::ByName,
             _ if is_resource(&member.path) => Loading::Never,
             _ => Loading::Unknown,
