@@ -13,11 +13,13 @@ from pathlib import Path
 import jobs
 import laptop
 import operators
+import unusual
 from company import Company
 from releases import PACKAGES, PUBLIC, upload
 
 SCENARIOS = {
     "laptop": laptop.check,
+    "unusual": unusual.check,
     "rebuilds": operators.check_rebuilds,
     "node": operators.check_node,
     "github": jobs.check_github,

@@ -54,6 +54,8 @@ pub(super) struct ReleaseHistory {
     pub(super) releases: ReleaseList<Box<dyn ListedFile>>,
     /// An earlier release that this machine has checked and stored, so that it is known even if the registry no longer lists it.
     remembered: Option<PreviousRelease>,
+    /// Whether no release is known to be earlier, even if this one is compared with a higher version.
+    pub(super) may_be_first: bool,
     /// The URLs of the repositories that are trusted as the package's own because older releases name them, in search order.
     pub(super) established: Vec<String>,
     /// Whether the release's commit is in a new repository, and the only evidence of the move is a link in an earlier release or in the old
@@ -112,8 +114,21 @@ impl ReleaseHistory {
             let is_beside = Some(&*known.version) == release.package.version() && releases.others.iter().any(|other| other.order.is_eq());
             known.file != release.file && !is_beside && known.published_at <= release.registry.published_at
         });
+        let at = release.registry.published_at;
+        let is_successor = |known: &PreviousRelease| releases.others.iter().any(|one| one.order.is_gt() && one.version == known.version);
+        let may_be_first = !releases.has_deleted && releases.founders(at).is_empty() && remembered.as_ref().is_none_or(is_successor);
+        // Without upload times, the lowest version may be the latest upload. A private registry lists all releases, so the next one shows
+        // where the package comes from.
+        if may_be_first
+            && at.is_none()
+            && quorate_registries::private::is_own(&release.package)
+            && let Some(next) = releases.others.iter_mut().find(|other| other.order.is_gt())
+        {
+            next.order = std::cmp::Ordering::Less;
+        }
         Ok(Self {
             context: Arc::clone(context),
+            may_be_first,
             artifact: artifact.clone(),
             depth,
             releases,

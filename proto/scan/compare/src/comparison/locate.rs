@@ -123,11 +123,8 @@ impl Located {
     /// Returns whether none of the repositories could be opened. In that case, finding no commit is not evidence that the commit is
     /// missing.
     pub fn is_unread(&self) -> bool {
-        use Miss::{Empty, Moved, NeedsPassword, NoAddress, NoRepository, Unreadable};
-        let is_closed = |miss: &Miss| {
-            miss.lacks_mirror()
-                || matches!(miss, Unreadable { .. } | Moved { .. } | NeedsPassword(_) | NoRepository(_) | Empty(_) | NoAddress)
-        };
+        use Miss::{Empty, NeedsPassword, NoAddress, NoRepository};
+        let is_closed = |miss: &Miss| miss.hides_repository() || matches!(miss, NeedsPassword(_) | NoRepository(_) | Empty(_) | NoAddress);
         self.candidates.is_empty() && self.misses.iter().all(is_closed)
     }
 
@@ -143,7 +140,7 @@ impl Located {
             Miss::NoMirror(_) | Miss::MirrorEnds { .. } => true,
             // These matter only if no repository could be read. Otherwise an uploader could suppress the verdict by naming an additional
             // URL that cannot be opened.
-            Miss::NoMirrorFolder(_) | Miss::Unreadable { .. } | Miss::Moved { .. } => self.is_unread(),
+            _ if miss.hides_repository() => self.is_unread(),
             Miss::TooLong { .. } => self.candidates.is_empty(),
             _ => false,
         };

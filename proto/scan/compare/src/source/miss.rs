@@ -131,6 +131,11 @@ impl Miss {
     pub fn lacks_mirror(&self) -> bool {
         matches!(self, Self::NoMirror(_) | Self::NoMirrorFolder(_))
     }
+
+    /// Returns whether the repository may exist although this machine could not open it. That says nothing about a release.
+    pub(crate) fn hides_repository(&self) -> bool {
+        self.lacks_mirror() || matches!(self, Self::Unreadable { .. } | Self::Moved { .. })
+    }
 }
 
 /// All the reasons why no source commit was found. Displays them on one line, separated by semicolons.

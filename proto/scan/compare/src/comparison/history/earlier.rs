@@ -117,7 +117,9 @@ impl ReleaseHistory {
             return Ok(false);
         }
         let package = &self.artifact.release.package;
-        let is_lower = |version: &String| Some(package.version_order()?.compare(version, package.version()?)?.is_lt());
+        // Without upload times, a higher version may be an earlier release too.
+        let is_earlier = |order: std::cmp::Ordering| order.is_lt() || (order.is_gt() && self.at().is_none());
+        let is_lower = |version: &String| package.version_order()?.compare(version, package.version()?).map(is_earlier);
         let lower = tagged_versions(&self.context, &self.artifact).await?.into_iter().filter(|version| is_lower(version) == Some(true));
         let Some(version) = lower.max_by(|one, other| list_order(package.version_order(), one, other)) else { return Ok(false) };
         let wanted = Wanted { version, commit: None, ..self.artifact.registry.wanted_without_members().await };

@@ -31,6 +31,9 @@ impl Package<'_> {
     pub(super) async fn signals_beyond_previous(&self, previous: Option<&str>, has_commit: bool) -> Result<Vec<Departure>, InspectError> {
         let mut found = if self.files.is_verified { Vec::new() } else { Box::pin(self.signals_of_its_own(has_commit)).await? };
         if let Some(previous) = previous {
+            if self.comparison.history.may_be_first {
+                found.extend(detect(Observations::FirstRelease).departures);
+            }
             found.extend(Box::pin(self.signals_since_pin(previous)).await?);
             found.extend(Box::pin(self.scripts_from_other_branch(previous)).await?);
         }

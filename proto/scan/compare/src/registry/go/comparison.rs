@@ -95,7 +95,14 @@ impl ModuleProxy {
             }
             None => self.places(listing.module.split_major().0, info).await?,
         };
-        let mut misses = if places.is_empty() { vec![Miss::NoAddress] } else { Vec::new() };
+        let mut misses = match places[..] {
+            [] if quorate_registries::private::is_own(&release.package) => {
+                let why = "its git host is not known: add it to `git.hosts` in quorate.toml".to_owned();
+                vec![Miss::Unreadable { address: listing.module.path.clone(), why }]
+            }
+            [] => vec![Miss::NoAddress],
+            _ => Vec::new(),
+        };
         for place in &places {
             let compared = async {
                 let revisions = self.services.git.revisions(&place.repository, &self.services.cache).await?;
@@ -113,8 +120,8 @@ impl ModuleProxy {
                 compared => return compared,
             }
         }
-        let obstacle = misses.iter().find(|miss| miss.lacks_mirror()).map(ToString::to_string);
-        let presence = if places.is_empty() { CommitPresence::NoRepository } else { CommitPresence::Unsearched };
+        let obstacle = misses.iter().find(|miss| miss.hides_repository()).map(ToString::to_string);
+        let presence = if misses == [Miss::NoAddress] { CommitPresence::NoRepository } else { CommitPresence::Unsearched };
         let track_record = Some(self.past(inspected, &[]).await?.without_commit(Vec::new()));
         Ok(ModuleComparison {
             case: Case::of(FileForm::Copy, SourceStatus::alone(presence)),
