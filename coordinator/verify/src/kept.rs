@@ -1,18 +1,23 @@
 //! Keeps the signed findings that a reader has verified, so that a coordinator cannot take one back by leaving it out.
 //!
-//! Kept attestations are added to every later answer, and are verified and counted like the others. One is removed once it no longer
-//! counts, which takes a signed retraction, a revocation or a later attestation. See "Findings of a network" in `docs/spec/cache.md`.
+//! Kept attestations are added to every later answer, and are verified and counted like the others. Only a signed retraction, a
+//! revocation or a later attestation removes one. A policy that ignores it does not, because commands with other policies share the
+//! directory. See "Findings of a network" in `docs/spec/cache.md`.
 
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::{fs, io};
 
 use quorate_durable::found;
+use quorate_proto::declaration::{Declaration, VerifiedDeclaration};
+use quorate_proto::source_comparison::VerifiedComparison;
 use quorate_proto::verified::FeedItem;
-use quorate_proto::{ArtifactId, Digest, Purl};
+use quorate_proto::{ArtifactId, Digest, NodeId, OperatorId, Purl};
 use quorate_tally::Verdict;
 use quorate_tally::word::is_finding;
 use serde::{Deserialize, Serialize};
 
+use crate::FileComparisons;
 use crate::evidence::Evidence;
 
 /// The name of the directory, which has the version of its format.
@@ -67,14 +72,35 @@ impl KeptFindings {
 
     /// Keeps the findings behind the votes of a verdict, and forgets those that have been replaced or withdrawn.
     pub(crate) fn follow(&self, verdict: &Verdict, evidence: &Evidence) {
+        let counted = || verdict.votes.iter().flat_map(|vote| &vote.results).filter_map(|digest| evidence.statement(digest));
         for statement in evidence.statements().iter().filter(|one| *one.artifact() == verdict.artifact && is_finding(one.result())) {
-            let counts = verdict.votes.iter().any(|vote| vote.results.contains(&statement.digest()));
-            self.update(Kind::Rebuild, &verdict.artifact, &evidence.items[&statement.digest()], counts);
+            let (node, sequence) = (statement.node(), statement.position().sequence);
+            let counts = counted().any(|other| other.digest() == statement.digest());
+            let is_replaced = counted().any(|other| other.node() == node && other.position().sequence > sequence);
+            if counts || is_replaced || is_withdrawn(evidence.declarations(), statement.operator(), node, sequence, &[statement.digest()]) {
+                self.update(Kind::Rebuild, &verdict.artifact, &evidence.items[&statement.digest()], counts);
+            }
+        }
+    }
+
+    /// Does the same for a flagged comparison. `files` have the comparisons that count.
+    pub(crate) fn follow_comparison(
+        &self,
+        (flagged, item): &(VerifiedComparison, FeedItem),
+        files: &[FileComparisons],
+        declarations: &[Arc<VerifiedDeclaration>],
+    ) {
+        let counted = || files.iter().flat_map(|file| &file.comparisons).filter(|other| other.artifact() == flagged.artifact());
+        let counts = counted().any(|other| other == flagged);
+        let is_replaced = counted().any(|other| other.node() == flagged.node() && other.signed_at() > flagged.signed_at());
+        let digests: Vec<_> = flagged.findings().restates.into_iter().chain([flagged.digest()]).collect();
+        if counts || is_replaced || is_withdrawn(declarations, flagged.operator(), flagged.node(), u64::MAX, &digests) {
+            self.update(Kind::Comparison, flagged.artifact(), item, counts);
         }
     }
 
     /// Stores a verified finding if it `counts`, and removes it otherwise.
-    pub(crate) fn update(&self, kind: Kind, artifact: &ArtifactId, item: &FeedItem, counts: bool) {
+    fn update(&self, kind: Kind, artifact: &ArtifactId, item: &FeedItem, counts: bool) {
         let Some((root, warn)) = &self.0 else { return };
         let text = |bytes| String::from_utf8_lossy(bytes).into_owned();
         let finding = Finding { kind, artifact: artifact.clone(), certificate: text(&item.certificate), envelope: text(&item.envelope) };
@@ -105,6 +131,15 @@ pub(crate) fn complete(files: &mut Vec<ArtifactId>, findings: Vec<Finding>) {
             files.insert(0, finding.artifact);
         }
     }
+}
+
+/// Returns whether an operator has retracted one of `digests`, or has revoked its node's entry at `sequence`.
+fn is_withdrawn(declarations: &[Arc<VerifiedDeclaration>], operator: OperatorId, node: NodeId, sequence: u64, digests: &[Digest]) -> bool {
+    declarations.iter().filter(|declared| declared.signer() == operator.into()).any(|declared| match declared.declaration() {
+        Declaration::Retraction(retraction) => digests.contains(&retraction.statement),
+        Declaration::Revocation(revocation) => revocation.covers(operator, node, sequence),
+        _ => false,
+    })
 }
 
 fn key_of(package: &Purl) -> Digest {

@@ -183,9 +183,8 @@ impl PageCheck<'_> {
         let signed: Vec<_> = verified.filter(|(comparison, _)| is_asked(comparison.artifact())).collect();
         let flagged: Vec<_> = signed.iter().filter(|(comparison, _)| comparison.findings().is_flagged()).cloned().collect();
         let compared = FileComparisons::count_as_of(&self.trust.policy, signed, self.withdrawals, Some(self.now));
-        for (comparison, item) in flagged {
-            let counts = compared.iter().any(|file| file.comparisons.contains(&comparison));
-            self.kept.update(Kind::Comparison, comparison.artifact(), &item, counts);
+        for comparison in &flagged {
+            self.kept.follow_comparison(comparison, &compared, self.withdrawals);
         }
         Listing { rebuilt: Some(rebuilt), compared, rejected }
     }

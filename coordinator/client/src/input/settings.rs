@@ -31,7 +31,7 @@ pub(crate) fn server(address: Option<&str>) -> anyhow::Result<Server> {
 pub(crate) fn keeping_findings(server: Server, directory: Option<PathBuf>) -> Server {
     static WARNING: std::sync::Once = std::sync::Once::new();
     let of_environment = || std::env::var_os("QUORATE_CACHE_DIR").filter(|path| !path.is_empty()).map(PathBuf::from);
-    let Some(directory) = directory.or_else(of_environment).or_else(|| user_folder("XDG_CACHE_HOME", ".cache")) else { return server };
+    let Some(directory) = quorate_scan::settings::cache::cache_dir(directory.or_else(of_environment).as_deref()) else { return server };
     server.keeping_findings(&directory, |path, error| {
         WARNING.call_once(|| {
             eprintln!("note: a coordinator could hide an earlier finding, because `{}` cannot be used: {error}", path.display());
