@@ -296,6 +296,13 @@ impl Feeds {
         self.0.lock().index.is_news(artifact, word)
     }
 
+    /// Returns the envelope digest of the node's latest vote about a file, while its feed has that entry.
+    pub(crate) fn latest_vote(&self, artifact: &ArtifactId) -> Option<quorate_proto::Digest> {
+        let state = self.0.lock();
+        let item = state.feeds.get(&self.0.own)?.item_at(state.index.sequence_of(artifact)?)?;
+        Some(quorate_proto::Digest::of(&item.envelope))
+    }
+
     /// Returns whether the node's latest result about a file is a rebuild that objects to it.
     pub(crate) fn rebuild_objects_to(&self, artifact: &ArtifactId) -> bool {
         self.0.lock().index.last_word(artifact).is_some_and(|word| word.rebuild_objects)

@@ -20,7 +20,7 @@ use quorate_proto::hold::Terms;
 use quorate_proto::provenance::BLOB_BYTES_MAX;
 use quorate_proto::source_comparison::ComparisonFindings;
 use quorate_proto::verified::FeedItem;
-use quorate_proto::{ArtifactId, Digest, NodeId, SecretKey, TaskId, Timestamp};
+use quorate_proto::{ArtifactId, NodeId, SecretKey, TaskId, Timestamp};
 use quorate_schedule::{BuildNeed, Scheduler};
 use tokio::sync::Notify;
 use tokio::time::Instant;
@@ -219,7 +219,7 @@ impl Work {
         let objects = word.rebuild_objects;
         let is_restated = if step.is_some() { objects || has_objected } else { objects && has_objected };
         let is_restated = is_restated && !word.is_ordered() && has_comparisons(&finding.package);
-        let mut restated = is_restated.then(|| (artifact.clone(), comparing::restated(&finding, objects)));
+        let restated = is_restated.then(|| (artifact.clone(), comparing::restated(&finding, objects)));
         // The operator hears of it once, and does not wait for the commitments of others.
         let accusation = accusation(&finding).filter(|_| matches!(step, Some(Step::Commit(_) | Step::Sign(None))));
         let appended = match step {
@@ -246,9 +246,6 @@ impl Work {
                     spans::job(&finding, added, SystemTime::now()).send(finding.published.as_bytes());
                 }
                 self.publish(&item);
-                if let Some((_, findings)) = &mut restated {
-                    findings.restates = Some(Digest::of(&item.envelope));
-                }
                 self.finish(id, sourceless, restated).await?;
             }
             Err(Unsigned::Finding(reason)) => {
@@ -284,7 +281,9 @@ impl Work {
         restated: Option<(ArtifactId, ComparisonFindings)>,
     ) -> Result<(), DaemonError> {
         self.held.remove(&id);
-        if let Some((artifact, findings)) = restated {
+        if let Some((artifact, mut findings)) = restated {
+            let file = artifact.clone();
+            findings.restates = self.on_feeds(move |feeds| Ok(feeds.latest_vote(&file))).await?;
             self.comparing.add(Ranking { job: id, turn: now(), need: BuildNeed::Flagged }, artifact, findings);
             self.sign_comparisons().await?;
         }

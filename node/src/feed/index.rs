@@ -96,6 +96,10 @@ impl Index {
         self.artifacts.get(artifact).map(|indexed| indexed.said.last)
     }
 
+    pub(super) fn sequence_of(&self, artifact: &ArtifactId) -> Option<u64> {
+        self.artifacts.get(artifact).map(|indexed| indexed.sequence)
+    }
+
     /// Each artifact, and whether the last vote has reproduced it.
     pub(super) fn reproduced(&self) -> BTreeMap<ArtifactId, bool> {
         self.artifacts.iter().map(|(artifact, indexed)| (artifact.clone(), indexed.said.last.reproduces)).collect()

@@ -154,6 +154,7 @@ async fn hand_in(declared: &VerifiedDeclaration, server: Option<&str>, format: F
         Effect::Some => Vec::new(),
         Effect::NotYet(reason) => vec![format!("this has no effect so far: {reason}")],
         Effect::Unseen(reason) => vec![format!("the advisory is in force, but check its spelling: {reason}")],
+        Effect::Unsure(note) => vec![note.to_owned()],
         Effect::Never(reason) => bail!("not submitted, because it would have no effect: {reason}"),
     };
     let logged = server.declare(declared.bytes()).await?;

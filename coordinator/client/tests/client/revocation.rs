@@ -76,7 +76,7 @@ fn declarations_without_an_effect_say_so() {
         (revocation, &node, &person, 2, "only the root key of an operator can revoke"),
         (revocation, &node, &other, 2, "the node belongs to operator-0: only the root key of that operator can revoke it"),
         (revocation, &unknown, &operator, 0, "no effect so far: no entry of this node is known here"),
-        (retraction, &nothing, &operator, 0, "no effect so far: no declaration or rebuild of this key has this digest here"),
+        (retraction, &nothing, &operator, 0, "no declaration or rebuild of this key has this digest here"),
     ] {
         let ran = network.ask(&[command.as_slice(), &[value, "--key", key]].concat());
         assert_eq!(ran.code, code, "{said}: {}{}", ran.stdout, ran.stderr);

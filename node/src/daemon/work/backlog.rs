@@ -40,7 +40,7 @@ impl Work {
     pub(super) fn limit_queue(&mut self) -> Result<(), DaemonError> {
         for _ in 0..GIVEN_UP_AT_ONCE {
             let Some((id, list)) = self.scheduler.surplus() else { break };
-            // A job of these lists has a result already, from this node or from others.
+            // A job of these lists has a result already, or it is the turn of other operators.
             if matches!(list, List::Sourceless | List::Standby) {
                 self.jobs.finish(id)?;
             } else {

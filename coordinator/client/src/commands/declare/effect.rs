@@ -32,6 +32,8 @@ pub(super) enum Effect {
     NotYet(String),
     /// It blocks a file that nobody has rebuilt, so a typing error would not show.
     Unseen(String),
+    /// It may concern something that the coordinator cannot look up.
+    Unsure(&'static str),
     /// It will never have one.
     Never(String),
 }
@@ -181,10 +183,7 @@ async fn of_retraction(server: &Server, retraction: &Retraction) -> Option<Effec
     let of_signer = [("operator", signer.to_string()), ("limit", RESULTS_MAX.to_string())];
     let results = server.affected(&of_signer).await.ok()?;
     let is_known = results.truncated || results.affected.iter().any(|row| row.result == statement);
-    (!is_known).then(|| {
-        Effect::NotYet(
-            "no declaration or rebuild of this key has this digest here. If it is that of a comparison, the comparison is withdrawn"
-                .to_owned(),
-        )
-    })
+    (!is_known).then_some(Effect::Unsure(
+        "no declaration or rebuild of this key has this digest here, so the retraction has an effect only if it names a comparison",
+    ))
 }
