@@ -39,9 +39,10 @@ pub(crate) struct Coverage {
     pub(crate) registries: Vec<RegistryCoverage>,
     /// Whether there were too many reports, so that the earliest uploads are missing.
     pub(crate) truncated: bool,
-    /// The operators that have fallen behind, by name, each with the median delay of its latest comparisons in seconds.
+    /// The operators that have fallen behind, by name, each with the median delay of its latest comparisons in seconds. There is no
+    /// delay if an operator has reported none of the releases, as happens when it is over a day behind.
     #[serde(skip)]
-    pub(crate) behind: BTreeMap<String, u32>,
+    pub(crate) behind: BTreeMap<String, Option<u32>>,
 }
 
 /// The figures for one type of registry.
@@ -121,14 +122,18 @@ impl<'p> Quorum<'p> {
         Self { policy, operators: policy.enrolled().iter().map(|operator| (report::operator_number(*operator), *operator)).collect() }
     }
 
-    fn behind(&self, reports: &[Report]) -> BTreeMap<String, u32> {
+    fn behind(&self, reports: &[Report]) -> BTreeMap<String, Option<u32>> {
         let median_delay = |number: u64| {
             let mut own: Vec<_> = reports.iter().filter(|report| report.operator == number && report.work == Work::Compared).collect();
             own.sort_unstable_by_key(|report| report.uploaded.saturating_add(report.delay));
             Covered::of(own.last_chunk::<LATEST_COMPARISONS>()?.iter().map(|report| report.delay).collect()).median_delay_seconds
         };
-        let delays = self.operators.iter().filter_map(|(number, operator)| Some((self.policy.name_of(operator), median_delay(*number)?)));
-        delays.filter(|(_, delay)| *delay > BEHIND_SECONDS).collect()
+        let is_silent = |number: u64| reports.len() >= LATEST_COMPARISONS && reports.iter().all(|report| report.operator != number);
+        let of_operator = |(number, operator): (&u64, &OperatorId)| {
+            let delay = median_delay(*number).filter(|delay| *delay > BEHIND_SECONDS);
+            (delay.is_some() || is_silent(*number)).then(|| (self.policy.name_of(operator), delay))
+        };
+        self.operators.iter().filter_map(of_operator).collect()
     }
 
     fn count(&self, mut reports: Vec<Report>) -> Vec<RegistryCoverage> {
@@ -205,7 +210,8 @@ mod tests {
         let reports =
             |release| [compared(release, 1, 7200), compared(release, 2, 7200), Report { uploaded: 9000, ..compared(release, 2, 5) }];
         let reports: Vec<_> = (0..100).flat_map(reports).chain([compared(0, 3, 7200)]).collect();
-        assert_eq!(Quorum::of(&policy()).behind(&reports), [("operator-1".to_owned(), 7200)].into());
+        assert_eq!(Quorum::of(&policy()).behind(&reports), [("operator-1".to_owned(), Some(7200))].into());
+        assert_eq!(Quorum::of(&policy()).behind(&reports[..300]).get("operator-3"), Some(&None));
     }
 
     fn compared(release: u64, seed: u8, delay: u32) -> Report {

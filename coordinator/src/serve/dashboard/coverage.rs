@@ -20,8 +20,13 @@ pub(super) fn render(coverage: &Coverage, logs_comparisons: bool) -> Markup {
         @if !logs_comparisons { p { strong { "This coordinator does not log source comparisons." } } }
         @for (name, seconds) in &coverage.behind {
             p class="warn" {
-                strong { (words::plain(name, 64)) " is behind." }
-                " Its latest comparisons came about " (seconds / 60) " minutes after the upload."
+                @if let Some(seconds) = seconds {
+                    strong { (words::plain(name, 64)) " is behind." }
+                    " Its latest comparisons came about " (seconds / 60) " minutes after the upload."
+                } @else {
+                    strong { (words::plain(name, 64)) " has reported none of these releases." }
+                    " Its nodes are down, are more than a day behind, or follow other packages."
+                }
             }
         }
         @if coverage.registries.is_empty() {
