@@ -4,11 +4,14 @@ import json
 import re
 from functools import partial
 from pathlib import Path
+from urllib.parse import urljoin
 
 from company import Company, wait_for
+from laptop import AFTER_COOLDOWN
 from releases import HIJACKED, HONEST, PACKAGES, PRIVATE, PUBLIC
 
 COORDINATOR = "http://127.0.0.1:8080"
+GATE = "http://127.0.0.1:8620"
 MONITORING = "127.0.0.1:9100"
 
 
@@ -71,11 +74,32 @@ def check_node(company: Company, project: Path) -> None:
 
 
 def check_gate(company: Company, project: Path) -> None:
-    gate = company.start("gate", f"env -C {project} quorate gate --policy {company.root}/node/policy.toml --server {COORDINATOR}", 8620)
+    command = f"env -C {project} quorate gate --policy {company.root}/node/policy.toml --server {COORDINATOR}"
+    gate = company.start("gate", command, 8620)
     for package in PACKAGES:
         page = f"npm/{package.name}" if package.kind == "npm" else f"pypi/simple/{package.name}/"
-        assert package.name in company.run(f"curl --fail-with-body -sS http://127.0.0.1:8620/{page}").stdout
+        assert package.name in company.run(f"curl --fail-with-body -sS {GATE}/{page}").stdout
+    assert_private_downloads(company, honest="HOLD")
     gate.terminate()
+    gate.wait()
+    # faketime does not pass a signal on to its child, but `timeout` sends it to both.
+    gate = company.start("gate", f"timeout 600 {AFTER_COOLDOWN} {command}", 8620)
+    assert_private_downloads(company, honest=None)
+    gate.terminate()
+
+
+def assert_private_downloads(company: Company, honest: str | None) -> None:
+    """Requires that each hijacked release fails, and that each honest one has this refusal."""
+    for package in PRIVATE:
+        for version, refusal in ((HONEST, honest), (HIJACKED, "FAIL")):
+            if package.kind == "npm":
+                url = f"{GATE}/npm/{package.name}/-/{package.name.split('/')[-1]}-{version}.tgz"
+            else:
+                page = f"{GATE}/pypi/simple/{package.name}/"
+                links = re.findall('href="([^"#]*)', company.run(f"curl -fsS {page}").stdout)
+                url = urljoin(page, next(link for link in links if f"-{version}-" in link))
+            status = company.run(f"curl -sS -o /dev/null -D - {url}").stdout.splitlines()[0]
+            assert (f"403 quorate: {refusal}" if refusal else "200 OK") in status, f"{url}: {status}"
 
 
 def assert_only_public(text: str) -> None:

@@ -17,7 +17,7 @@ use crate::clock::{is_fresh, now};
 use crate::judge::Known;
 
 /// How long an answer is used without asking again.
-const FRESH: Duration = Duration::from_mins(1);
+pub(crate) const FRESH: Duration = Duration::from_mins(1);
 
 /// How long an answer serves while nobody can be asked. An advisory from this time would be missed.
 const STALE: Duration = Duration::from_hours(7 * 24);

@@ -85,6 +85,14 @@ pub(crate) async fn deliver(
     Ok(response)
 }
 
+/// Waits for the end of a download, and returns the file's digest if it has arrived intact.
+pub(crate) async fn final_digest(flow: &mut Flow) -> Option<Digest> {
+    match *flow.progress.wait_for(|progress| !matches!(progress, Progress::Arriving(_))).await.ok()? {
+        Progress::Whole { digest, .. } => Some(digest),
+        _ => None,
+    }
+}
+
 /// Waits until the file is whole, and returns its size.
 async fn whole(flow: &mut Flow, check: &Check) -> Result<u64, Stop> {
     let ended = flow.progress.wait_for(|progress| !matches!(progress, Progress::Arriving(_))).await;

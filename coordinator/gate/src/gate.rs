@@ -1,6 +1,7 @@
-//! What all registries share: deciding about files, sending them, and marking releases that would be refused.
+//! What all registries share: deciding about files, and sending them.
 
-use std::collections::{BTreeMap, BTreeSet};
+mod marks;
+
 use std::net::SocketAddr;
 use std::path::Path;
 use std::pin::pin;
@@ -11,16 +12,16 @@ use axum::body::Body;
 use axum::http::{HeaderMap, header};
 use axum::response::Response;
 use futures::future::{BoxFuture, Either, join, ready, select, try_join_all};
-use futures::{StreamExt as _, stream};
+use futures::stream;
 use quorate_proto::{Digest, Purl, Timestamp};
-use quorate_registries::Http;
 use quorate_registries::cache::{Cache, Currency, Reuse};
+use quorate_registries::{Http, private};
 use quorate_report::advice::DO_NOT_INSTALL;
 use quorate_tally::advisories::Notice;
 use quorate_tally::cooldown::KnownFiles;
 use quorate_tally::passage::Tolerance;
 use quorate_tally::policy::{GateMode, GateRules};
-use quorate_tally::{Disposition, Policy, State};
+use quorate_tally::{Disposition, Policy};
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 use url::Url;
@@ -28,18 +29,16 @@ use url::Url;
 use crate::answers::Answers;
 use crate::clock::now;
 use crate::decide::{Action, Decision, Offer, decide_under, decide_with, refuse_description};
-use crate::deliver::{Check, Stop, deliver};
+use crate::deliver::{Check, Stop, deliver, final_digest};
 use crate::files::{Files, Origin};
 use crate::index::answer;
 use crate::journal::{Journal, Line};
-use crate::judge::{Away, Judge, Listed};
+use crate::judge::{Away, Judge};
+use crate::private::Scans;
 use crate::refusal::{KEEP_VERSION, failed, refused, unavailable};
 
 /// Longest wait for an answer about a release. Clients give up after 15 seconds of silence.
 const JUDGE_MAX: Duration = Duration::from_secs(10);
-
-/// Releases of one index that are judged at the same time.
-const AT_ONCE: usize = 8;
 
 /// The pause between two looks at the size of the folder.
 const TIDY_EVERY: Duration = Duration::from_mins(10);
@@ -63,6 +62,7 @@ pub struct Gate {
     pub(crate) http: Http,
     files: Files,
     answers: Answers,
+    scans: Arc<Scans>,
     pub(crate) journal: Arc<Journal>,
     /// Why the changed policy file is not in force, if that is so.
     policy_problem: Mutex<Option<String>>,
@@ -112,6 +112,7 @@ impl Gate {
             rules: policy.gate(),
             judge,
             rebuild: Arc::new(rebuild),
+            scans: Scans::new(folder.join("scans"), &policy.gate()),
             answers: Answers::new(cache.clone(), policy),
             files: Files::new(http.clone(), cache),
             http,
@@ -126,6 +127,7 @@ impl Gate {
         Arc::new(Self {
             bytes_max: self.bytes_max,
             rules: policy.gate(),
+            scans: self.scans.with_rules(&policy.gate()),
             answers: self.answers.with_policy(Arc::clone(&policy)),
             policy,
             judge,
@@ -182,15 +184,19 @@ impl Gate {
         }
         // The download begins before the answer about the file is there. Without a time in the index, the file's own age decides.
         let opening = pin!(self.files.open(&origin));
-        let (decision, flow) = if offer.published.is_some() {
+        let is_private = private::covers(&offer.package);
+        let (decision, flow) = if offer.published.is_some() && !is_private {
             match select(pin!(self.decide(&offer, Some(&origin.url))), opening).await {
                 Either::Left((decision, opening)) if decision.passes() => (decision, Some(opening.await)),
                 Either::Left((decision, _)) => (decision, None),
                 Either::Right((flow, deciding)) => (deciding.await, Some(flow)),
             }
         } else {
-            let flow = opening.await;
-            if let Ok(flow) = &flow {
+            let mut flow = opening.await;
+            if is_private && let Ok(flow) = &mut flow {
+                offer.digest = final_digest(flow).await;
+            }
+            if let (Ok(flow), None) = (&flow, offer.published) {
                 offer.published = Some(match flow.changed_at.filter(is_own) {
                     Some(changed_at) => changed_at,
                     None => self.files.first_asked(&origin).await,
@@ -268,15 +274,18 @@ impl Gate {
 
     /// Answers with a file that describes a release and can add dependencies to it, unless something speaks against it.
     pub(crate) async fn description(&self, offer: Offer, url: &Url, asked: &Asked) -> Response {
-        let (body, known) = join(self.http.bytes(url, "*/*", Currency::Latest, PAGE_BYTES_MAX), self.known(&offer.package)).await;
-        let bytes = match body {
+        let bytes = match self.http.bytes(url, "*/*", Currency::Latest, PAGE_BYTES_MAX).await {
             Ok(body) => body.bytes,
             Err(error) => return unavailable(&error),
         };
         let offer = Offer { digest: Some(Digest::of(&bytes)), ..offer };
+        let known = if private::covers(&offer.package) { self.known_by_digest(&offer).await } else { self.known(&offer.package).await };
         // A description without a verdict passes, so it also passes while nobody answers.
-        if let Some(decision) = refuse_description(&self.rules, self.tolerance(), &offer, &self.against(&offer), &known.unwrap_or_default())
-        {
+        let mut refusal = refuse_description(&self.rules, self.tolerance(), &offer, &self.against(&offer), &known.unwrap_or_default());
+        if refusal.is_none() && private::covers(&offer.package) && self.rules.exception_for(&offer.package, now()).is_none() {
+            refusal = self.scans.refuse_description(&offer).await;
+        }
+        if let Some(decision) = refusal {
             let decision = decision.under(self.rules.mode);
             self.journal.write(Line::new(&offer, &decision, asked.client(), now()));
             if !decision.passes() {
@@ -319,6 +328,9 @@ impl Gate {
 
     /// Decides about a file, which the registry has at `address`.
     pub(crate) async fn decide(&self, offer: &Offer, address: Option<&Url>) -> Decision {
+        if private::covers(&offer.package) {
+            return self.decide_private(offer).await.under(self.rules.mode);
+        }
         let known = self.known_with_others(offer, address).await;
         let decision = decide_under(&self.rules, self.tolerance(), offer, &self.against(offer), known.as_ref());
         if decision.action == Action::Rebuild && self.rules.mode == GateMode::Enforce {
@@ -326,6 +338,24 @@ impl Gate {
             return Decision { reason: format!("{}; your node rebuilds it now: try again in 5 minutes", decision.reason), ..decision };
         }
         decision.under(self.rules.mode)
+    }
+
+    /// A scan takes the place of the waiting time. Exceptions, advisories and the findings of a private network still come first.
+    async fn decide_private(&self, offer: &Offer) -> Decision {
+        let known = self.known_by_digest(offer).await;
+        let by_policy = decide_under(&self.rules, self.tolerance(), offer, &self.against(offer), known.as_ref());
+        let is_only_unknown = by_policy.action != Action::Block && known.is_ok_and(|known| known.conclusions.is_empty());
+        if self.rules.exception_for(&offer.package, now()).is_some() || !(by_policy.passes() || is_only_unknown) {
+            return by_policy;
+        }
+        self.scans.decide(offer).await.unwrap_or(by_policy)
+    }
+
+    /// Asks about a file without naming its package.
+    async fn known_by_digest(&self, offer: &Offer) -> Result<KnownFiles, Away> {
+        let Some(digest) = offer.digest else { return Ok(KnownFiles::default()) };
+        let name = offer.package.clone().with_qualifier("checksum", &digest.to_string());
+        Ok(self.remembered(&name, self.judge.bytes_with_cooldowns(digest)).await?.0)
     }
 
     async fn known(&self, release: &Purl) -> Result<KnownFiles, Away> {
@@ -347,7 +377,7 @@ impl Gate {
             None => spellings.map(|registry| release.clone().in_repository(&registry)).collect(),
         };
         let answers = questions.iter().map(|question| match offer.digest {
-            _ if is_away => Either::Left(ready(Ok((self.answers.last(question).unwrap_or_default(), is_away)))),
+            _ if is_away => Either::Left(ready(Ok((self.last_answer(question).unwrap_or_default(), is_away)))),
             Some(digest) => Either::Right(self.remembered(question, self.judge.bytes_in_release(release, digest))),
             None => Either::Right(self.remembered(question, self.judge.release_with_cooldowns(question))),
         });
@@ -370,59 +400,13 @@ impl Gate {
                 self.answers.keep(name, &known);
                 Ok((known, false))
             }
-            Err(away) => Ok((self.answers.last(name).ok_or(away)?, true)),
+            Err(away) => Ok((self.last_answer(name).ok_or(away)?, true)),
         }
     }
 
-    /// Why files of an index would be refused: one entry for each offer. The index marks them, so that clients choose another version.
-    /// It is no protection: files are judged when they are asked for.
-    pub(crate) async fn refusals(&self, package: &Purl, offers: &[Offer]) -> Vec<Option<String>> {
-        let listed = match self.rules.mode {
-            GateMode::Enforce => self.ask(self.judge.releases(package)).await.ok(),
-            GateMode::Observe => None,
-        };
-        let Some(listed) = listed else { return vec![None; offers.len()] };
-        let mut states: BTreeMap<&Purl, Vec<Option<State>>> = BTreeMap::new();
-        for Listed { release, state } in &listed {
-            states.entry(release).or_default().push(*state);
-        }
-        let now = now();
-        // Whether its age would hold the file back if nobody had rebuilt it.
-        let is_young = |offer: &Offer| offer.published.is_some() && !decide_with(&self.rules, offer, &[], Ok(&[]), now).passes();
-        // A notable or verified file can wait although an unknown one would pass with a warning.
-        let longest_wait = self.tolerance().longest_wait();
-        let may_wait = |published: Timestamp| now < published.plus(longest_wait);
-        // An old file passes if a quorum has nothing against it, as far as a list can tell. Only the others are judged.
-        let is_doubtful = |offer: &Offer, state: Option<State>| match state {
-            None | Some(State::Reproduced | State::Equivalent | State::Explained | State::Unverified | State::Unbuildable) => {
-                offer.published.is_some_and(may_wait)
-            }
-            Some(_) => true,
-        };
-        // The list has only rebuilt files, so any other young file may have source comparisons.
-        let may_be_compared = |offer: &Offer| self.policy.accepts_comparisons() && offer.published.is_some_and(may_wait);
-        let doubtful = |offer: &&Offer| {
-            may_be_compared(offer) || states.get(&offer.package).is_some_and(|all| all.iter().any(|state| is_doubtful(offer, *state)))
-        };
-        let releases: BTreeSet<Purl> = offers.iter().filter(doubtful).map(|offer| offer.package.clone()).collect();
-        let judged = stream::iter(releases).map(|release| async move { (release.clone(), self.known(&release).await) });
-        let judged: BTreeMap<Purl, Result<KnownFiles, Away>> = judged.buffer_unordered(AT_ONCE).collect().await;
-        let nothing_known = KnownFiles::default();
-        let refusal = |offer: &Offer| {
-            let against = self.against(offer);
-            let known = match judged.get(&offer.package) {
-                Some(known) => known.as_ref(),
-                None if against.is_empty() && !is_young(offer) => return None,
-                None => Ok(&nothing_known),
-            };
-            let decision = decide_under(&self.rules, self.tolerance(), offer, &against, known);
-            // Somebody must ask for a file before it is rebuilt.
-            (!decision.passes() && decision.action != Action::Rebuild)
-                .then(|| format!("{}: {}", decision.action.shown().label(), decision.reason))
-        };
-        let refusals: Vec<_> = offers.iter().map(refusal).collect();
-        // Without another choice a client only says that there is none. Unmarked, it asks for a file and shows the reason.
-        if refusals.iter().all(Option::is_some) { vec![None; offers.len()] } else { refusals }
+    /// An answer expires, and holds for one policy only. A verified finding must outlast both.
+    fn last_answer(&self, name: &Purl) -> Option<KnownFiles> {
+        self.answers.last(name).or_else(|| self.judge.kept_findings(name))
     }
 }
 

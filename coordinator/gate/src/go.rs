@@ -19,7 +19,7 @@ use quorate_registries::address::{below, with_slash};
 use quorate_registries::cache::Currency;
 use quorate_registries::go::unescaped;
 use quorate_registries::integrity::Integrity;
-use quorate_registries::private::registry_of;
+use quorate_registries::private::{covers, registry_of};
 use semver::Version;
 use serde::Deserialize;
 use url::Url;
@@ -75,6 +75,7 @@ async fn any(State(mut modules): State<Modules>, Path(path): Path<String>, asked
     let answered = match path.split_once("/@v/") {
         Some((module, "list")) => modules.list(module, &url, &asked).await,
         Some((module, file)) if let Some(version) = file.strip_suffix(".zip") => modules.zip(module, version, url, asked).await,
+        Some((module, file)) if let Some(offer) = private_manifest(module, file) => Ok(modules.gate.description(offer, &url, &asked).await),
         _ => Ok(modules.gate.page(&url, TEXT, &asked).await),
     };
     answered.unwrap_or_else(|error| unavailable(&error))
@@ -110,6 +111,12 @@ impl Modules {
         let body = self.gate.http.bytes(&url, "application/json", Currency::Latest, PAGE_BYTES_MAX).await.ok()?;
         serde_json::from_slice(&body.bytes).ok().map(|info: Info| info.time)
     }
+}
+
+/// Go checks a public module's `.mod` file against its checksum database, which knows no private module.
+fn private_manifest(module: &str, file: &str) -> Option<Offer> {
+    let release = offer(module, &unescaped(file.strip_suffix(".mod")?)).filter(|offer| covers(&offer.package))?;
+    Some(Offer { file: unescaped(file).parse().ok()?, ..release })
 }
 
 fn offer(module: &str, version: &str) -> Option<Offer> {

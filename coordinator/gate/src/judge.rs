@@ -60,6 +60,11 @@ pub trait Judge: Send + Sync + 'static {
         self.bytes_with_cooldowns(digest)
     }
 
+    /// Returns the findings about a release that were verified earlier, if there are any. It asks nobody.
+    fn kept_findings(&self, _release: &Purl) -> Option<KnownFiles> {
+        None
+    }
+
     /// What people should know about the answers, such as that they come from an old pack.
     fn warnings(&self) -> Vec<String> {
         Vec::new()

@@ -4,6 +4,7 @@
 //! | question | module |
 //! |---|---|
 //! | What is known about a release? | `judge`, `verdicts`, `answers` |
+//! | Does a private package match its source? | `private` |
 //! | May the file pass? | `gate` asks `decide`, which renders [`quorate_tally::passage`] |
 //! | Where does it come from, and is it whole? | `files` |
 //! | How does the client get it? | `deliver`, `refusal`, `index` |
@@ -42,6 +43,7 @@ mod journal;
 pub mod judge;
 mod maven;
 mod npm;
+mod private;
 mod pypi;
 mod refusal;
 mod registries;

@@ -9,10 +9,11 @@ use anyhow::Context as _;
 use futures::TryFutureExt as _;
 use futures::future::BoxFuture;
 use quorate_proto::{Digest, Purl, Timestamp};
+use quorate_tally::Disposition;
 use quorate_tally::advisories::Advisories;
 use quorate_tally::comparisons::ComparisonVerdict;
 use quorate_tally::cooldown::KnownFiles;
-use quorate_verify::{Error, Server, Trust, Verifier};
+use quorate_verify::{Error, Lookup, Server, Trust, Verifier};
 
 use crate::judge::{Away, Judge, Known, Listed};
 
@@ -105,6 +106,19 @@ impl Judge for Verdicts {
             }
             Ok(known)
         }))
+    }
+
+    fn kept_findings(&self, release: &Purl) -> Option<KnownFiles> {
+        let Source::Server(verifier) = &self.0 else { return None };
+        let digest = release.qualifier("checksum").and_then(|digest| digest.parse().ok());
+        let kept = verifier.kept_findings(&digest.map_or_else(|| Lookup::Release(release.clone()), Lookup::Digest));
+        let mut known = kept.rebuilt;
+        if verifier.policy().accepts_comparisons() {
+            known.compared = kept.compared.into_iter().map(|file| file.verdict).collect();
+        }
+        // A finding that expires must not turn an outage into an answer, because the file would then pass by its age.
+        let is_lasting = |file: &Known| file.disposition == Disposition::Violated || !file.details.may_pass_by_age();
+        (known.conclusions.iter().any(is_lasting) || !known.compared.is_empty()).then_some(known)
     }
 
     fn warnings(&self) -> Vec<String> {

@@ -84,8 +84,7 @@ pub(crate) async fn serve(trust: Trust, policy_path: Option<PathBuf>, server: Op
     let address = listener.local_addr().context("reading the gate's own address")?;
     eprint!("{}", greeting(&address.to_string(), &rules, &upstreams));
     if company.private != quorate_lockfile::PrivateScopes::default() {
-        eprintln!("Private packages come from their own registries. A public network has no verdicts on them, so the gate");
-        eprintln!("does not check their code, and treats them as unknown. Check them with `quorate scan`.");
+        eprintln!("Private packages come from their own registries, and the gate compares them with their source itself.");
     }
     let gate = Gate::open(&folder, args.cache_gib << 30, &policy, Box::new(judge), rebuild(args.node.clone()))
         .with_context(|| format!("opening the directory `{}`", folder.display()))?;

@@ -149,7 +149,7 @@ fn a_private_name_is_requested_only_from_its_own_registry() {
     let pages = [
         "/npm/-/npm/v1/attestations/@corp/lib@1.0.0",
         "/cargo/co/rp/corp-lib",
-        "/go/git.example/corp/lib/@v/v1.0.0.mod",
+        "/go/git.example/corp/lib/@v/v1.0.0.info",
         "/maven/example/corp/lib/maven-metadata.xml",
     ];
     let own = serve(pages.map(|page| (page.to_owned(), Reply::Bytes(line.to_string().into_bytes()))).into());
@@ -175,5 +175,35 @@ fn a_verified_finding_outlasts_a_coordinator_that_no_longer_lists_it() {
     for server in [&network.server, &serve([].into())] {
         let (status, _) = Gate::start_with(&network, &registry, &["--server", server, "--data=gate"]).file("evil");
         assert!(status.contains(" 403 "), "{status}");
+    }
+}
+
+#[test]
+fn a_verified_finding_outlasts_another_policy_and_a_coordinator_that_fails() {
+    let mut network = network();
+    let registry = registry();
+    let policy = std::fs::read_to_string(network.world.path("policy.toml")).expect("written").replace("version = 1", "version = 3");
+    let status = |network: &Network, rules: &str| {
+        network.world.file("policy.toml", format!("{policy}\n[gate]\nunknown = 'warn'\n{rules}").as_bytes());
+        let status = Gate::start_with(network, &registry, &["--server", &network.server, "--data=gate"]).file("evil").0;
+        std::fs::remove_dir_all(network.world.path("gate/cache")).expect("the gate has stored its answer");
+        status
+    };
+    assert!(status(&network, "").contains("FAIL"));
+    let revoked = |member: &quorate_tests::Member| format!("[[revocation]]\nnode = '{}'\nsince = 0\nreason = 'a trial'\n", member.node());
+    assert!(status(&network, &network.world.members.iter().map(revoked).collect::<Vec<_>>().concat()).contains(" 200 "));
+    network.stop();
+    assert!(status(&network, "").contains("FAIL"));
+}
+
+#[test]
+fn an_old_private_file_that_cannot_be_scanned_is_refused_unless_the_settings_skip_it() {
+    let network = network();
+    let registry = registry();
+    for (action, expected) in [("", "403 quorate: HOLD"), ("action = 'skip'", "200")] {
+        let table = format!("[[private]]\npackages = ['pypi:unheard']\nregistry = '{registry}/simple/'\n{action}");
+        network.world.file("quorate.toml", table.as_bytes());
+        let (status, _) = Gate::start(&network, &registry).file("unheard");
+        assert!(status.contains(expected), "{status}");
     }
 }
