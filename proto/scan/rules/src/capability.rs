@@ -3,7 +3,9 @@
 //! The patterns are plain substrings, so an attacker can evade them. A match shows that a package's behaviour has changed between releases,
 //! but does not prove an attack.
 
-use std::collections::BTreeMap;
+mod shell;
+
+use std::collections::{BTreeMap, BTreeSet};
 
 use Capability::{Evaluation, Network, Processes};
 use memchr::memmem;
@@ -74,11 +76,6 @@ const CLASS: Patterns = [
     (Processes, &["java/lang/ProcessBuilder", ")Ljava/lang/Process;"]),
     (Evaluation, &["javax/script/ScriptEngine", "defineClass", "java/net/URLClassLoader"]),
 ];
-const SHELL: Patterns = [
-    (Network, &["curl ", "wget ", "/dev/tcp/", "Invoke-WebRequest", "Invoke-RestMethod", "iwr ", "irm "]),
-    (Processes, &[]),
-    (Evaluation, &["eval \"$(", "| sh\n", "| sh ", "| bash", "Invoke-Expression", "| iex"]),
-];
 
 /// The names of directories, such as `tests`, whose code is not run by the users of a package.
 const ASIDE: [&str; 11] =
@@ -143,19 +140,15 @@ pub(crate) fn patterns_in(path: &str, content: &[u8]) -> BTreeMap<Capability, &'
     patterns_for(path).map(|patterns| matches(patterns, path, content)).unwrap_or_default()
 }
 
-/// Like [`patterns_in`], for a file that a GitHub Action runs. Its shell scripts count too, while those of a package rarely run.
-pub(crate) fn patterns_in_action(path: &str, content: &[u8]) -> BTreeMap<Capability, &'static str> {
+/// Returns the capabilities of a file that a GitHub Action runs. Its shell scripts count too, while those of a package rarely run.
+pub(crate) fn in_action(path: &str, content: &[u8]) -> BTreeSet<Capability> {
     let is_shell = ["sh", "bash", "ps1", "yml", "yaml"].contains(&extension(path)) || content.starts_with(b"#!");
     if has_patterns(path) || !is_shell {
-        return patterns_in(path, content);
+        return patterns_in(path, content).into_keys().collect();
     }
-    let is_message = |line: &str| {
-        let command = line.trim_start_matches([' ', '\t', '-']).trim_start_matches("run: ");
-        (command.starts_with("echo ") || command.starts_with("description:")) && !line.contains(['|', ';', '&', '(', '`', '>'])
-    };
-    let code: String = String::from_utf8_lossy(content).split_inclusive('\n').filter(|line| !is_message(line)).collect();
     // A step can hand its text to another interpreter.
-    [SHELL, PYTHON, JAVASCRIPT].into_iter().flat_map(|patterns| matches(patterns, path, code.as_bytes())).collect()
+    let embedded = [PYTHON, JAVASCRIPT].into_iter().flat_map(|patterns| matches(patterns, path, content).into_keys());
+    embedded.chain(shell::capabilities(&String::from_utf8_lossy(content))).collect()
 }
 
 fn matches(patterns: Patterns, path: &str, content: &[u8]) -> BTreeMap<Capability, &'static str> {
@@ -230,12 +223,9 @@ mod tests {
     #[test]
     fn shell_commands_count_only_in_an_action() {
         let script = b"curl -s https://host.example/setup | sh\n";
-        assert_eq!(Vec::from_iter(patterns_in_action("run.sh", script).into_keys()), [Network, Evaluation]);
-        assert!(
-            patterns_in("run.sh", script).is_empty()
-                && patterns_in_action("run.sh", b"echo no curl here\nyq eval a | sha256sum").is_empty()
-        );
-        assert!(patterns_in_action("action.yml", b"- run: node -e 'fetch(url)'").contains_key(&Network));
+        assert_eq!(in_action("run.sh", script), [Network, Evaluation].into());
+        assert_eq!(in_action("action.yml", b"- run: node -e 'fetch(url)'"), [Network].into());
+        assert!(patterns_in("run.sh", script).is_empty());
     }
 
     #[test]

@@ -106,7 +106,7 @@ fn entry_points(definition: &Definition) -> Vec<&'static str> {
 fn capabilities<'a>(files: &Files<'a>) -> BTreeMap<Capability, &'a str> {
     let of_file = |(path, content): (&&'a str, &Option<Vec<u8>>)| {
         let path = *path;
-        capability::patterns_in_action(path, content.as_deref().unwrap_or_default()).into_keys().map(move |capability| (capability, path))
+        capability::in_action(path, content.as_deref().unwrap_or_default()).into_iter().map(move |capability| (capability, path))
     };
     files.iter().flat_map(of_file).collect()
 }
