@@ -58,8 +58,8 @@ impl Removal {
         let parents = parents_of(&names, &earlier);
         let unchanged = then.iter().filter(|entry| is_still_pinned(entry) == Some(true)).filter_map(|entry| entry.name.clone());
         (!names.is_empty()).then(|| Self {
+            required_by: unchanged.filter(|name| parents.contains(&name.as_str()) && !names.contains(name)).collect(),
             names,
-            required_by: unchanged.filter(|name| parents.contains(&name.as_str())).collect(),
             needs_changed_manifest: is_generated && then.iter().all(|entry| is_still_pinned(entry) != Some(false)),
             strict_option: if is_of_cargo { "--locked" } else { "--no-deps" },
         })
@@ -95,10 +95,20 @@ pub(crate) fn may_need_less(manifest: &Path, lock: &File, folder: &Earlier) -> b
     !then.iter().all(|line| remaining.any(|other| other == line)) || turned_off(&now) > turned_off(&then)
 }
 
-/// Returns whether a manifest has changed a line that asks for extras of `package`, which may then need less.
-pub(crate) fn changes_extras(package: &str, manifest: &Path, lock: &File, folder: &Earlier) -> bool {
-    let [now, then] = [lock.open(manifest), folder.open(manifest)].map(lines_of);
-    then.iter().any(|line| line.contains(&format!("{package}[")) && !now.contains(line))
+/// Returns whether `package` has lost extras. If the lock file leaves extras out, only the `manifests` show that.
+pub(crate) fn loses_extras(package: &str, manifests: &[&Path], lock: &File, folder: &Earlier) -> bool {
+    let extras_in = |path: &Path| {
+        [lock.open(path), folder.open(path)].map(|bytes| {
+            let text = lines_of(bytes).concat();
+            let lists = text.split(&format!("{package}[")).skip(1).filter_map(|rest| rest.split(']').next()).collect::<Vec<_>>();
+            lists.iter().flat_map(|list| list.split(',')).map(str::to_owned).collect::<BTreeSet<_>>()
+        })
+    };
+    let is_loss = |[now, then]: [BTreeSet<String>; 2]| !then.is_subset(&now);
+    match extras_in(&lock.path) {
+        [now, then] if now.is_empty() && then.is_empty() => manifests.iter().any(|manifest| is_loss(extras_in(manifest))),
+        locked => is_loss(locked),
+    }
 }
 
 /// Returns the lines of a manifest without comments, and without the differences in spelling that clients ignore.

@@ -16,7 +16,7 @@ use crate::earlier::Earlier;
 use crate::locks::script_of;
 use crate::names::{family, lock_family};
 use crate::read::is_missing;
-use crate::removals::{Removal, changes_extras, may_need_less};
+use crate::removals::{Removal, loses_extras, may_need_less};
 use crate::search::Found;
 use crate::tracked::Tracked;
 
@@ -155,7 +155,7 @@ fn of_removals(folder: &Earlier, now: &Found, changed: &BTreeSet<&Path>, notes: 
         let input = lock.path.with_extension("in");
         let manifests = changed.iter().copied().filter(|other| *other != lock.path && family(other) == family(&lock.path));
         let manifests: Vec<_> = manifests.chain([input.as_path()]).collect();
-        let is_still_required = required_by.iter().any(|parent| !manifests.iter().any(|file| changes_extras(parent, file, lock, folder)));
+        let is_still_required = required_by.iter().any(|parent| !loses_extras(parent, &manifests, lock, folder));
         let has_changed_manifest = manifests.iter().any(|manifest| may_need_less(manifest, lock, folder));
         let names = listed(&names);
         if is_still_required || (needs_changed_manifest && !has_changed_manifest) {
