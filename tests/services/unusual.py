@@ -9,15 +9,17 @@ from laptop import AFTER_COOLDOWN
 from releases import GITEA_NPM, INJECTED
 
 MODULE = "git.corp.example/corp/tool"
+MAVEN = f"{GITEA}/api/packages/corp/maven"
 GO_PROXY = f"{GITEA}/api/packages/corp/go"
 
 
 def check(company: Company, project: Path) -> None:
     directory = company.root / "unusual"
-    scopes = ((f"go:{MODULE}", GO_PROXY), ("npm:@team/tool", GITEA_NPM))
+    scopes = ((f"go:{MODULE}", GO_PROXY), ("npm:@team/tool", GITEA_NPM), ("maven:example.corp", MAVEN))
     tables = "".join(f'[[private]]\npackages = ["{name}"]\nregistry = "{registry}"\n' for name, registry in scopes)
     write(directory, {"quorate.toml": (project / "quorate.toml").read_text() + tables})
     publish(company)
+    publish_parents(company)
 
     def status(target: str, clock: str = "", **variables: str) -> str:
         report = company.run(f"{clock} quorate scan --format json {target}", directory, code=None, GOSUMDB="off", **variables).stdout
@@ -26,6 +28,13 @@ def check(company: Company, project: Path) -> None:
     assert status(f"go:{MODULE}@v1.0.0", QUORATE_CONFIG="/dev/null") == "error"
     assert status(f"go:{MODULE}@v1.0.0") == "fail"
     assert status("npm:@team/tool@0.9.0") == status("npm:@team/tool@0.9.0", AFTER_COOLDOWN) == "fail"
+    company.run("npm pkg set version=0.8.0", company.root / "checkouts/tool")
+    company.run(f"npm publish --tag old --registry {GITEA_NPM}", company.root / "checkouts/tool")
+    for clock in ("", AFTER_COOLDOWN):
+        for version in ("0.8.0", "0.9.0"):
+            assert status(f"npm:@team/tool@{version} --cache-dir other", clock) in ("hold", "fail")
+    parents = [f"pkg:maven/example.corp/parent@{version}?type=pom" for version in ("1.0.0", "1.0.1")]
+    assert [status(parent, clock) for clock in ("", AFTER_COOLDOWN) for parent in parents] == ["hold", "hold", "pass", "hold"]
     # An honest first release is compared with its successor too, and must keep its long cooldown.
     clocks = ("", AFTER_COOLDOWN.replace("15d", "3d"), AFTER_COOLDOWN)
     assert [status("npm:@team/ledger@1.0.0", clock) for clock in clocks] == ["hold", "hold", "pass"]
@@ -45,3 +54,16 @@ def publish(company: Company) -> None:
         for name, text in (files | {"tool.go": f"package tool\nvar {INJECTED}\n"}).items():
             archive.writestr(f"{MODULE}@v1.0.0/{name}", text)
     company.run(f"curl -fsS -u dev:{PASSWORD} --upload-file tool.zip {GO_PROXY}/upload")
+
+
+def publish_parents(company: Company) -> None:
+    """Publishes an honest parent POM, and one with a plugin that its tag lacks."""
+    checkout = company.repository("corp", "parent")
+    for version, added in (("1.0.0", ""), ("1.0.1", "<build><plugins><plugin><artifactId>other</artifactId></plugin></plugins></build>")):
+        name = f"<groupId>example.corp</groupId><artifactId>parent</artifactId><version>{version}</version>"
+        start = f"<project>{name}<packaging>pom</packaging><scm><url>{GITEA}/corp/parent</url></scm>"
+        company.commit(checkout, {"pom.xml": f"{start}</project>"})
+        company.run(f"git tag v{version}", checkout)
+        write(company.root, {"pom.xml": f"{start}{added}</project>"})
+        company.run(f"curl -fsS -u dev:{PASSWORD} --upload-file pom.xml {MAVEN}/example/corp/parent/{version}/parent-{version}.pom")
+    company.run("git push -q --tags origin main", checkout)

@@ -112,16 +112,20 @@ impl ReleaseHistory {
         let remembered = context.memory.read().map_err(InspectError::disk("reading the remembered release"))?;
         let remembered = remembered.filter(|known| {
             let is_beside = Some(&*known.version) == release.package.version() && releases.others.iter().any(|other| other.order.is_eq());
-            known.file != release.file && !is_beside && known.published_at <= release.registry.published_at
+            // A POM and the jars beside it have different content, so one says nothing about the others.
+            let is_alike = release.package.kind() != Some(quorate_proto::PackageType::Maven)
+                || known.file.as_str().rsplit(&known.version).next()
+                    == release.package.version().and_then(|own| release.file.as_str().rsplit(own).next());
+            is_alike && known.file != release.file && !is_beside && known.published_at <= release.registry.published_at
         });
         let at = release.registry.published_at;
         let is_successor = |known: &PreviousRelease| releases.others.iter().any(|one| one.order.is_gt() && one.version == known.version);
         let may_be_first = !releases.has_deleted && releases.founders(at).is_empty() && remembered.as_ref().is_none_or(is_successor);
-        // Without upload times, the lowest version may be the latest upload. A private registry lists all releases, so the next one shows
-        // where the package comes from.
+        // Without upload times, the lowest version may be the latest upload. The next one then shows where the package comes from. A proxy
+        // may list only distant versions, so a public package needs that only if it names no repository.
         if may_be_first
             && at.is_none()
-            && quorate_registries::private::is_own(&release.package)
+            && (quorate_registries::private::is_own(&release.package) || artifact.registry.repositories().is_empty())
             && let Some(next) = releases.others.iter_mut().find(|other| other.order.is_gt())
         {
             next.order = std::cmp::Ordering::Less;

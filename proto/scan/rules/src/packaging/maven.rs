@@ -6,7 +6,7 @@ pub mod class;
 pub mod gradle_module;
 pub mod pom;
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 
 use quorate_normalize::{ArchiveMember, jar_manifest};
 use quorate_proto::account::Effect;
@@ -50,6 +50,7 @@ struct Committed {
     dependencies: Vec<String>,
     /// Whether a tool writes the published POM, which may then have other dependencies than the committed POMs.
     is_written: bool,
+    inherited: BTreeSet<(String, String)>,
 }
 
 impl PackagingRules for MavenPackaging {
@@ -59,7 +60,10 @@ impl PackagingRules for MavenPackaging {
 
     fn self_hosted_source(&self, member: &PackageFile) -> Option<String> {
         let pom = (file_name(&member.path) == POM).then(|| Pom::parse(member.content()))??;
-        pom.addresses.iter().find_map(|address| self_hosted_repository(address.strip_prefix("scm:git:")?))
+        // The last address is the home page. Without a connection, the page in `<scm>` is taken for a git repository.
+        let stated = pom.addresses.split_last()?.1;
+        let prefix = if stated.iter().any(|address| address.starts_with("scm:")) { "scm:git:" } else { "" };
+        stated.iter().find_map(|address| self_hosted_repository(address.strip_prefix(prefix)?))
     }
 
     fn has_top_folder(&self, _: &str) -> bool {
@@ -119,7 +123,8 @@ impl PackagingRules for MavenPackaging {
         let names =
             |pom: Pom| pom.fields.into_iter().chain(pom.terms.into_iter().filter(|term| term.name.starts_with("${project.groupId}:")));
         let is_written = source.text(POM).is_empty() || source.texts().any(|text| POM_WRITERS.iter().any(|plugin| text.contains(plugin)));
-        Some(Box::new(Committed { dependencies: poms.flat_map(names).map(|field| field.name).collect(), is_written }))
+        let inherited = Pom::parse(source.text(POM).as_bytes()).unwrap_or_default().inherited;
+        Some(Box::new(Committed { dependencies: poms.flat_map(names).map(|field| field.name).collect(), is_written, inherited }))
     }
 }
 
@@ -130,6 +135,14 @@ impl Declarations for Committed {
             Effect::Dependency if !self.is_written => Declared::No,
             _ => Declared::Derivable,
         }
+    }
+
+    /// Only the settings of a parent POM matter, because no other project inherits those of a jar.
+    fn unknown_settings(&self, _: &Contents, manifest: &PackageFile) -> BTreeSet<String> {
+        let parent = Pom::parse(manifest.content()).filter(|pom| manifest.path == POM && pom.extension() == "pom").unwrap_or_default();
+        // A plugin that writes the POM fills in versions and properties, but adds no plugin.
+        let counts = |path: &&String| !self.is_written || path.ends_with("plugin.artifactId");
+        parent.inherited.difference(&self.inherited).map(|(path, _)| path).filter(counts).cloned().collect()
     }
 }
 

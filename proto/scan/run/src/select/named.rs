@@ -84,6 +84,8 @@ pub(crate) async fn release(named: Releases, inspector: &Inspector) -> anyhow::R
         }
     };
     let release = Purl::of(package.package_type(), &package.path(), Some(&version))?;
+    let of_file = ["classifier", "type"].into_iter().filter_map(|key| Some((key, package.qualifier(key)?)));
+    let release = of_file.fold(release, |release, (key, value)| release.with_qualifier(key, value));
     Ok(package.qualifier("repository_url").into_iter().fold(release, Purl::in_repository))
 }
 

@@ -109,14 +109,23 @@ impl ReleaseHistory {
         Ok(self.walk(vec![release], 1, |_| self.established.clone()).await?.releases())
     }
 
-    /// Returns whether the registry lists no earlier release, although the repository that this release names has a tag for one.
+    /// Returns whether a repository has tags of earlier releases, although the registry does not show which releases are earlier.
     ///
     /// The first release of a fork often names the original's repository, whose tags are those of another package.
-    pub(crate) async fn has_only_lower_tags(&self) -> Result<bool, InspectError> {
+    pub(crate) async fn has_only_earlier_tags(&self) -> Result<bool, InspectError> {
+        let package = &self.artifact.release.package;
+        // Without upload times, an attacker can upload any number of versions that seem to be the first.
+        if self.at().is_none()
+            && quorate_registries::private::is_own(package)
+            && let Some(highest) = self.releases.others.last()
+            && let Some(highest) = self.download(highest).await?
+            && !tagged_versions(&self.context, &highest).await?.is_empty()
+        {
+            return Ok(true);
+        }
         if !self.founders().is_empty() {
             return Ok(false);
         }
-        let package = &self.artifact.release.package;
         // Without upload times, a higher version may be an earlier release too.
         let is_earlier = |order: std::cmp::Ordering| order.is_lt() || (order.is_gt() && self.at().is_none());
         let is_lower = |version: &String| package.version_order()?.compare(version, package.version()?).map(is_earlier);

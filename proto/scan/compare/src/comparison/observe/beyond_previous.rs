@@ -47,8 +47,8 @@ impl Package<'_> {
         if located.names_unread_repository() {
             found.extend(detect(Observations::GoneRepository).departures);
         }
-        let lacks_commit = comparison.versioned_commit().is_none() && !located.is_unread() && origins.has_open_code();
-        if lacks_commit && !has_previous_commit && Box::pin(history.has_only_lower_tags()).await? {
+        let lacks_commit = comparison.versioned_commit().is_none() && !located.names_unread_repository() && origins.has_open_code();
+        if lacks_commit && !has_previous_commit && Box::pin(history.has_only_earlier_tags()).await? {
             found.extend(detect(Observations::AfterTaggedReleases).departures);
         }
         if let Some(replaced) = Box::pin(history.replaced_file(published)).await? {

@@ -1,6 +1,6 @@
 //! Parses a Maven POM on its own, without resolving parent POMs. Does no I/O.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_proto::account::Effect;
 use roxmltree::{Document, Node, ParsingOptions};
@@ -11,6 +11,8 @@ use crate::contents::Field;
 pub const POM: &str = "pom.xml";
 /// The size of the largest POM that is read, in bytes.
 pub const POM_BYTES_MAX: u64 = 4 << 20;
+/// The deepest element whose setting is compared. The elements above it are compared too, so nothing can be added unseen.
+const PATH_DEPTH_MAX: usize = 32;
 /// The file names of Gradle build scripts.
 pub const GRADLE: [&str; 2] = ["build.gradle", "build.gradle.kts"];
 
@@ -57,6 +59,8 @@ pub struct Pom {
     pub parent: Option<Coordinates>,
     packaging: String,
     has_gradle_module: bool,
+    /// The settings that a child project inherits, each as the path of its element and its value.
+    pub(super) inherited: BTreeSet<(String, String)>,
     /// The URLs in `<scm>`, followed by the project's home page.
     pub addresses: Vec<String>,
     /// The properties that the POM defines, plus `project.groupId`, `project.artifactId` and `project.version`.
@@ -96,6 +100,7 @@ impl Pom {
         Some(Self {
             packaging: text_of(project, "packaging"),
             has_gradle_module: text.contains("published-with-gradle-metadata"),
+            inherited: project.descendants().filter_map(inherited).filter(|(_, value)| *value != own.version).collect(),
             addresses: scm.chain([text_of(project, "url")]).map(|text| filled(&text, &properties)).collect(),
             profiles: profiles().map(|profile| text_of(profile, "id")).collect(),
             modules: modules.map(content).collect(),
@@ -133,6 +138,16 @@ pub fn filled(text: &str, properties: &BTreeMap<String, String>) -> String {
         let known = piece.split_once('}').and_then(|(name, rest)| Some((properties.get(name).filter(|_| all.len() < 1000)?, rest)));
         known.map_or_else(|| format!("{all}${{{piece}"), |(value, rest)| format!("{all}{value}{rest}"))
     })
+}
+
+/// Returns the path and the value of an element that can decide what the build of a child project runs.
+fn inherited(node: Node) -> Option<(String, String)> {
+    let mut path: Vec<_> = node.ancestors().take(PATH_DEPTH_MAX).filter(Node::is_element).map(|above| above.tag_name().name()).collect();
+    path.reverse();
+    let sections = ["build", "dependencyManagement", "pluginRepositories", "properties", "reporting"];
+    let attributes = node.attributes().flat_map(|attribute| [" ", attribute.name(), "=", attribute.value()]);
+    (node.is_element() && sections.iter().any(|section| path.contains(section)))
+        .then(|| (path.join("."), content(node) + &attributes.collect::<String>()))
 }
 
 /// Returns the field for an XML element that makes users fetch something: a parent, a dependency, a relocation or an extra repository.
