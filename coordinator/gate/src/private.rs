@@ -12,6 +12,7 @@ use anyhow::Context as _;
 use futures::FutureExt as _;
 use futures::future::{BoxFuture, Shared};
 use quorate_proto::{PackageType, Purl, Timestamp};
+use quorate_registries::private::covers;
 use quorate_tally::policy::GateRules;
 use serde::Deserialize;
 use serde_json::json;
@@ -21,6 +22,10 @@ use tokio::sync::Semaphore;
 
 use crate::answers::FRESH;
 use crate::decide::{Action, Decision, Offer};
+use crate::journal::Line;
+
+const NO_COMMIT: &str =
+    "this private release has no commit to compare it with: check its repository URL, its tag and `git.hosts`, or add an exception";
 
 const SCANS_AT_ONCE: usize = 4;
 const SCAN_MAX: Duration = Duration::from_mins(10);
@@ -42,11 +47,14 @@ struct Report {
     packages: [Row; 1],
 }
 
-#[derive(Clone, Deserialize)]
+#[derive(Clone, Default, Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct Row {
     status: String,
     reason: String,
+    outcome: String,
+    look: Option<String>,
+    evidence: Option<String>,
     hold_ends: Option<Timestamp>,
 }
 
@@ -66,9 +74,8 @@ impl Scans {
 
     /// Returns why a file that only describes a release is refused. It needs no cooldown, because clients read many that they do not use.
     pub(crate) async fn refuse_description(self: &Arc<Self>, offer: &Offer) -> Option<Decision> {
-        // A scan of a Go module covers its `.mod` file. Gradle's module file follows the POM.
-        let row = self.row_of(&Offer { digest: offer.digest.filter(|_| extension_of(offer) == "pom"), ..offer.clone() }).await;
-        row.hold_ends.is_none().then(|| row.decision())?.filter(|decision| !decision.passes())
+        let row = self.row_of(offer).await;
+        (row.hold_ends.is_none() || row.would_pass_uncompared()).then(|| row.decision())?.filter(|decision| !decision.passes())
     }
 
     async fn row_of(self: &Arc<Self>, offer: &Offer) -> Row {
@@ -86,7 +93,7 @@ impl Scans {
             let row = scan(&sbom, &self.cache_dir, self.min_age).await.unwrap_or_else(|error| Row {
                 status: "error".to_owned(),
                 reason: format!("the gate could not scan this private package: {error:#}"),
-                hold_ends: None,
+                ..Row::default()
             });
             (row, Instant::now())
         };
@@ -98,9 +105,18 @@ impl Scans {
 }
 
 impl Row {
+    /// A scan lets a package without a commit pass in the end. The gate does not, because the uploader decides what a release names.
+    fn would_pass_uncompared(&self) -> bool {
+        self.look.as_deref() == Some("no-commit") && (self.outcome == "met" || self.hold_ends.is_some())
+    }
+
     fn decision(self) -> Option<Decision> {
+        if self.would_pass_uncompared() {
+            return Some(Decision::new(Action::Hold, NO_COMMIT.to_owned()));
+        }
         let action = match self.status.as_str() {
             "skipped" => return None,
+            "pass" if self.evidence.as_deref() == Some("unchecked") => Action::Warn,
             "pass" => Action::Pass,
             "fail" => Action::Block,
             _ => Action::Hold,
@@ -123,9 +139,18 @@ async fn scan(sbom: &str, cache_dir: &Path, min_age: Option<Duration>) -> anyhow
     Ok(row)
 }
 
+/// Returns the shell command that repeats the scan behind a decision, if that is about a private package.
+pub(crate) fn command_for(line: &Line) -> Option<String> {
+    let offer = Offer { package: line.package.clone(), file: line.file.parse().ok()?, digest: line.digest, published: None };
+    let sbom = sbom_of(&offer).replace('\'', "\\u0027");
+    covers(&offer.package).then(|| format!("printf %s '{sbom}' | quorate scan --all-files /dev/stdin"))
+}
+
 /// Returns an SBOM that pins the file, so that the scan cannot pass other bytes than those that the gate has.
 fn sbom_of(offer: &Offer) -> String {
-    let hashes = Vec::from_iter(offer.digest.map(|digest| json!({ "alg": "SHA-256", "content": digest.to_hex() })));
+    // A scan of a Go module covers its `.mod` file. Gradle's module file follows the POM.
+    let digest = offer.digest.filter(|_| !["mod", "module"].contains(&extension_of(offer)));
+    let hashes = Vec::from_iter(digest.map(|digest| json!({ "alg": "SHA-256", "content": digest.to_hex() })));
     let component = json!({ "type": "library", "name": offer.package.path(), "purl": purl_of(offer), "hashes": hashes });
     json!({ "bomFormat": "CycloneDX", "specVersion": "1.5", "components": [component] }).to_string()
 }

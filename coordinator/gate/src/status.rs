@@ -71,7 +71,7 @@ fn decision(line: &Line) -> Markup {
 
 fn steps(line: &Line) -> Markup {
     // `explain` would send a private name to the coordinator.
-    let command = if quorate_registries::private::covers(&line.package) { "scan" } else { "explain" };
+    let command = crate::private::command_for(line).unwrap_or_else(|| format!("quorate explain {}", line.package));
     let is_backdoor = line.action == Action::Block && matches!(line.state, Some(VerdictState::Suspect | VerdictState::Compromised));
     html! {
         ol {
@@ -81,7 +81,7 @@ fn steps(line: &Line) -> Markup {
                 }
             } @else {
                 li { (if line.action == Action::Block { DO_NOT_INSTALL } else { KEEP_VERSION }) }
-                li { "Read the evidence:" pre { "quorate " (command) " " (line.package) } }
+                li { "Read the evidence:" pre { (command) } }
             }
         }
     }
