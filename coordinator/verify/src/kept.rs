@@ -17,7 +17,6 @@ use quorate_tally::Verdict;
 use quorate_tally::word::is_finding;
 use serde::{Deserialize, Serialize};
 
-use crate::FileComparisons;
 use crate::evidence::Evidence;
 
 /// The name of the directory, which has the version of its format.
@@ -83,14 +82,15 @@ impl KeptFindings {
         }
     }
 
-    /// Does the same for a flagged comparison. `files` have the comparisons that count.
+    /// Does the same for a flagged comparison. `counted` are the comparisons that have a vote.
     pub(crate) fn follow_comparison(
         &self,
-        (flagged, item): &(VerifiedComparison, FeedItem),
-        files: &[FileComparisons],
+        flagged: &VerifiedComparison,
+        item: &FeedItem,
+        counted: &[&VerifiedComparison],
         declarations: &[Arc<VerifiedDeclaration>],
     ) {
-        let counted = || files.iter().flat_map(|file| &file.comparisons).filter(|other| other.artifact() == flagged.artifact());
+        let counted = || counted.iter().copied().filter(|other| other.artifact() == flagged.artifact());
         let counts = counted().any(|other| other == flagged);
         let is_replaced = counted().any(|other| other.node() == flagged.node() && other.signed_at() > flagged.signed_at());
         let digests: Vec<_> = flagged.findings().restates.into_iter().chain([flagged.digest()]).collect();

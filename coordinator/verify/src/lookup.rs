@@ -183,8 +183,9 @@ impl PageCheck<'_> {
         let signed: Vec<_> = verified.filter(|(comparison, _)| is_asked(comparison.artifact())).collect();
         let flagged: Vec<_> = signed.iter().filter(|(comparison, _)| comparison.findings().is_flagged()).cloned().collect();
         let compared = FileComparisons::count_as_of(&self.trust.policy, signed, self.withdrawals, Some(self.now));
-        for comparison in &flagged {
-            self.kept.follow_comparison(comparison, &compared, self.withdrawals);
+        let counted: Vec<_> = compared.iter().flat_map(|file| &file.comparisons).collect();
+        for (comparison, item) in &flagged {
+            self.kept.follow_comparison(comparison, item, &counted, self.withdrawals);
         }
         Listing { rebuilt: Some(rebuilt), compared, rejected }
     }

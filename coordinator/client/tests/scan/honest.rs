@@ -1,6 +1,6 @@
 //! Oddities of honest releases, and the advice that a project gets on its first day.
 
-use quorate_tests::project::{INJECTED, Lock, Pin, World};
+use quorate_tests::project::{INJECTED, Lock, Pin, World, run};
 use quorate_tests::releases::{committed, git};
 use serde_json::{Value, json};
 
@@ -104,7 +104,9 @@ fn a_later_release_of_a_new_package_does_not_shorten_the_hold_of_its_first_one()
     let first = release(&mut world, "1.0.0", CODE, &[], 5);
     release(&mut world, "1.1.0", CODE, &[], 4);
     world.pin(&[first]);
-    let (_, row) = first_package(&world, &["npm:bravo@1.0.0", "npm:bravo@1.1.0"]);
+    let mut command = world.command(env!("CARGO_BIN_EXE_quorate"));
+    let (_, report, _) = run(command.args(["scan", "--format=json", "npm:bravo@1.0.0", "npm:bravo@1.1.0"]).args(world.locations()));
+    let row = &serde_json::from_str::<Value>(&report).expect("JSON")["packages"][0];
     assert_eq!((&row["package"], &row["status"]), (&json!("pkg:npm/bravo@1.0.0"), &json!("hold")), "{row}");
 }
 
