@@ -24,9 +24,6 @@ use crate::answers::FRESH;
 use crate::decide::{Action, Decision, Offer};
 use crate::journal::Line;
 
-const NO_COMMIT: &str =
-    "this private release has no commit to compare it with: check its repository URL, its tag and `git.hosts`, or add an exception";
-
 const SCANS_AT_ONCE: usize = 4;
 const SCAN_MAX: Duration = Duration::from_mins(10);
 
@@ -52,8 +49,6 @@ struct Report {
 struct Row {
     status: String,
     reason: String,
-    outcome: String,
-    look: Option<String>,
     evidence: Option<String>,
     hold_ends: Option<Timestamp>,
 }
@@ -75,7 +70,7 @@ impl Scans {
     /// Returns why a file that only describes a release is refused. It needs no cooldown, because clients read many that they do not use.
     pub(crate) async fn refuse_description(self: &Arc<Self>, offer: &Offer) -> Option<Decision> {
         let row = self.row_of(offer).await;
-        (row.hold_ends.is_none() || row.would_pass_uncompared()).then(|| row.decision())?.filter(|decision| !decision.passes())
+        row.hold_ends.is_none().then(|| row.decision())?.filter(|decision| !decision.passes())
     }
 
     async fn row_of(self: &Arc<Self>, offer: &Offer) -> Row {
@@ -105,15 +100,7 @@ impl Scans {
 }
 
 impl Row {
-    /// A scan lets a package without a commit pass in the end. The gate does not, because the uploader decides what a release names.
-    fn would_pass_uncompared(&self) -> bool {
-        self.look.as_deref() == Some("no-commit") && (self.outcome == "met" || self.hold_ends.is_some())
-    }
-
     fn decision(self) -> Option<Decision> {
-        if self.would_pass_uncompared() {
-            return Some(Decision::new(Action::Hold, NO_COMMIT.to_owned()));
-        }
         let action = match self.status.as_str() {
             "skipped" => return None,
             "pass" if self.evidence.as_deref() == Some("unchecked") => Action::Warn,

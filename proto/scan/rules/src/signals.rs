@@ -54,6 +54,8 @@ pub enum Observations<'a> {
     },
     /// A package whose git host confirms that its repository is missing or private.
     GoneRepository,
+    /// A private package without a commit, whose earlier releases have none either.
+    UncomparedPrivate,
     /// A package that comes from this repository or from none, although the version that the project had pinned names another one.
     LeftPinnedRepository(Option<&'a str>),
     /// A package that was added to its release later, with other code than the file of this name, which it can replace.
@@ -71,6 +73,10 @@ pub fn detect(observations: Observations<'_>) -> TrackRecord {
     match observations {
         Observations::FirstRelease => TrackRecord::of(None, vec![Departure::new(Weight::Notable, DepartureKind::FirstRelease)]),
         Observations::AfterTaggedReleases => TrackRecord::of(None, vec![Departure::new(Weight::Downgraded, DepartureKind::NoCommit)]),
+        Observations::UncomparedPrivate => {
+            let advice = "a private package needs a repository URL, a host in `git.hosts` and a commit, or `action = \"skip\"`";
+            TrackRecord::of(None, vec![Departure::new(Weight::Downgraded, DepartureKind::HistoryNotRead).about(advice)])
+        }
         Observations::GoneRepository => {
             TrackRecord::of(None, vec![Departure::new(Weight::Notable, DepartureKind::HistoryNotRead).about("it is gone or private")])
         }

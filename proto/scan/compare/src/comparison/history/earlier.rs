@@ -114,15 +114,6 @@ impl ReleaseHistory {
     /// The first release of a fork often names the original's repository, whose tags are those of another package.
     pub(crate) async fn has_only_earlier_tags(&self) -> Result<bool, InspectError> {
         let package = &self.artifact.release.package;
-        // Without upload times, an attacker can upload any number of versions that seem to be the first.
-        if self.at().is_none()
-            && quorate_registries::private::is_own(package)
-            && let Some(highest) = self.releases.others.last()
-            && let Some(highest) = self.download(highest).await?
-            && !tagged_versions(&self.context, &highest).await?.is_empty()
-        {
-            return Ok(true);
-        }
         if !self.founders().is_empty() {
             return Ok(false);
         }

@@ -47,8 +47,13 @@ impl Package<'_> {
         if located.names_unread_repository() {
             found.extend(detect(Observations::GoneRepository).departures);
         }
-        let lacks_commit = comparison.versioned_commit().is_none() && !located.names_unread_repository() && origins.has_open_code();
-        if lacks_commit && !has_previous_commit && Box::pin(history.has_only_earlier_tags()).await? {
+        let lacks_commit = comparison.versioned_commit().is_none() && !located.is_unread() && origins.has_open_code();
+        // No public scrutiny makes the age of a private release meaningful, and its uploader decides which repository it names.
+        if comparison.versioned_commit().is_none() && quorate_registries::private::is_own(&comparison.artifact.release.package) {
+            found.extend(
+                detect(if has_previous_commit { Observations::AfterTaggedReleases } else { Observations::UncomparedPrivate }).departures,
+            );
+        } else if lacks_commit && !has_previous_commit && Box::pin(history.has_only_earlier_tags()).await? {
             found.extend(detect(Observations::AfterTaggedReleases).departures);
         }
         if let Some(replaced) = Box::pin(history.replaced_file(published)).await? {
