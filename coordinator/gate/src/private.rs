@@ -136,7 +136,10 @@ pub(crate) fn command_for(line: &Line) -> Option<String> {
 /// Returns an SBOM that pins the file, so that the scan cannot pass other bytes than those that the gate has.
 fn sbom_of(offer: &Offer) -> String {
     // A scan of a Go module covers its `.mod` file. Gradle's module file follows the POM.
-    let digest = offer.digest.filter(|_| !["mod", "module"].contains(&extension_of(offer)));
+    let digest = match (offer.package.kind(), extension_of(offer)) {
+        (Some(PackageType::Golang), "mod") | (Some(PackageType::Maven), "module") => None,
+        _ => offer.digest,
+    };
     let hashes = Vec::from_iter(digest.map(|digest| json!({ "alg": "SHA-256", "content": digest.to_hex() })));
     let component = json!({ "type": "library", "name": offer.package.path(), "purl": purl_of(offer), "hashes": hashes });
     json!({ "bomFormat": "CycloneDX", "specVersion": "1.5", "components": [component] }).to_string()
