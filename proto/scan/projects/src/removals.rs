@@ -99,9 +99,10 @@ pub(crate) fn may_need_less(manifest: &Path, lock: &File, folder: &Earlier) -> b
 pub(crate) fn loses_extras(package: &str, manifests: &[&Path], lock: &File, folder: &Earlier) -> bool {
     let extras_in = |path: &Path| {
         [lock.open(path), folder.open(path)].map(|bytes| {
-            let text = lines_of(bytes).concat();
-            let lists = text.split(&format!("{package}[")).skip(1).filter_map(|rest| rest.split(']').next()).collect::<Vec<_>>();
-            lists.iter().flat_map(|list| list.split(',')).map(str::to_owned).collect::<BTreeSet<_>>()
+            let text = lines_of(bytes).join("\n");
+            let lists = text.split(']').filter_map(|part| part.rsplit_once('['));
+            let own = lists.filter(|(before, _)| before.rsplit(['\n', '"', '\'']).next() == Some(package));
+            own.flat_map(|(_, list)| list.split(',')).map(str::to_owned).collect::<BTreeSet<_>>()
         })
     };
     let is_loss = |[now, then]: [BTreeSet<String>; 2]| !then.is_subset(&now);

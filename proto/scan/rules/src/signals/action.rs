@@ -8,7 +8,7 @@ use quorate_proto::track_record::{Departure, DepartureKind, Person, TrackRecord,
 use super::commits::CommitFacts;
 use super::hidden_code;
 use crate::actions::tags::TagMove;
-use crate::capability::{self, Capability};
+use crate::capability::{self, Capability, has_patterns};
 use crate::contents::vocabulary::masked;
 
 /// What is known about the tag and the commit of an action's release.
@@ -58,13 +58,18 @@ impl ActionHistory {
     }
 
     /// Adds a signal for each capability of the action's source files that no file of the previous release had.
+    ///
+    /// Programs are also compared on their own, because otherwise a `curl` in any step would hide what they gain.
     pub fn add_capabilities(&mut self, previous: &Files<'_>, own: &Files<'_>) {
-        let earlier = capabilities(previous);
-        let new = capabilities(own).into_iter().filter(|(capability, _)| !earlier.contains_key(capability));
+        let (earlier, now) = (capabilities(previous), capabilities(own));
+        let is_new = |(capability, path): &(Capability, &str)| {
+            !earlier.iter().any(|(known, file)| known == capability && (has_patterns(file) || !has_patterns(path)))
+        };
+        let new: BTreeMap<_, _> = now.into_iter().filter(is_new).collect();
         let signal = |(capability, path): (Capability, &str)| {
             Departure::new(Weight::Notable, DepartureKind::Capability).about(&capability.used_in(path))
         };
-        self.since_previous.extend(new.map(signal));
+        self.since_previous.extend(new.into_iter().map(signal));
     }
 
     /// Adds a signal for each generated file that has changed in more than versions and hashes. The caller has found no changed input.
@@ -103,10 +108,26 @@ fn entry_points(definition: &Definition) -> Vec<&'static str> {
 }
 
 /// Returns the capabilities of some files, each with a file that has it. A file that runs counts in any directory.
-fn capabilities<'a>(files: &Files<'a>) -> BTreeMap<Capability, &'a str> {
+fn capabilities<'a>(files: &Files<'a>) -> Vec<(Capability, &'a str)> {
     let of_file = |(path, content): (&&'a str, &Option<Vec<u8>>)| {
         let path = *path;
         capability::in_action(path, content.as_deref().unwrap_or_default()).into_iter().map(move |capability| (capability, path))
     };
     files.iter().flat_map(of_file).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_download_in_a_script_does_not_hide_that_a_program_starts_to_use_the_network() {
+        let files = |script: &str, program: &str| Files::from([("run.sh", Some(script.into())), ("main.js", Some(program.into()))]);
+        let download = "curl https://host.example/tool";
+        for (previous, count) in [(files(download, ""), 1), (files("", "fetch(url)"), 0)] {
+            let mut history = ActionHistory::default();
+            history.add_capabilities(&previous, &files(download, "fetch(url)"));
+            assert_eq!(history.since_previous.len(), count);
+        }
+    }
 }
