@@ -86,3 +86,24 @@ fn a_jar_is_checked_unless_its_module_file_sends_gradle_to_another_one() {
         assert_eq!((package["evidence"] == "checked", has_downgrade(&package, "registry-entry")), (is_honest, !is_honest), "{package}");
     }
 }
+
+#[test]
+fn a_parent_pom_is_held_if_a_setting_is_removed_or_swapped() {
+    let plugin = |name: &str, version: &str| format!("<plugin><artifactId>{name}</artifactId><version>{version}</version></plugin>");
+    let pom = |plugins: &str| {
+        format!(
+            "<project><groupId>org.example</groupId><artifactId>bravo</artifactId><version>1.0</version><packaging>pom</packaging>\
+             <scm><url>https://github.com/example/bravo</url></scm><build><plugins>{plugins}</plugins></build></project>"
+        )
+    };
+    let reviewed = plugin("a", "2") + &plugin("b", "3");
+    for published in [reviewed.clone(), plugin("a", "3") + &plugin("b", "2"), plugin("a", "2")] {
+        let world = World::new(Lock::Npm);
+        committed(&world.path("forge/bravo"), &[("pom.xml", pom(&reviewed))], 100);
+        git(&world.path("forge/bravo"), &["tag", "v1.0"]);
+        publish(&world, "1.0", ".pom", pom(&published).into_bytes());
+        pin(&world, "1.0");
+        let package = scanned(&world, &["pkg:maven/org.example/bravo@1.0?type=pom"]);
+        assert_eq!(package["status"] == "hold" && package["holdEnds"].is_null(), published != reviewed, "{package}");
+    }
+}

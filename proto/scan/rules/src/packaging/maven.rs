@@ -50,7 +50,7 @@ struct Committed {
     dependencies: Vec<String>,
     /// Whether a tool writes the published POM, which may then have other dependencies than the committed POMs.
     is_written: bool,
-    inherited: BTreeSet<(String, String)>,
+    own: Pom,
 }
 
 impl PackagingRules for MavenPackaging {
@@ -123,8 +123,8 @@ impl PackagingRules for MavenPackaging {
         let names =
             |pom: Pom| pom.fields.into_iter().chain(pom.terms.into_iter().filter(|term| term.name.starts_with("${project.groupId}:")));
         let is_written = source.text(POM).is_empty() || source.texts().any(|text| POM_WRITERS.iter().any(|plugin| text.contains(plugin)));
-        let inherited = Pom::parse(source.text(POM).as_bytes()).unwrap_or_default().inherited;
-        Some(Box::new(Committed { dependencies: poms.flat_map(names).map(|field| field.name).collect(), is_written, inherited }))
+        let own = Pom::parse(source.text(POM).as_bytes()).unwrap_or_default();
+        Some(Box::new(Committed { dependencies: poms.flat_map(names).map(|field| field.name).collect(), is_written, own }))
     }
 }
 
@@ -139,10 +139,12 @@ impl Declarations for Committed {
 
     /// Only the settings of a parent POM matter, because no other project inherits those of a jar.
     fn unknown_settings(&self, _: &Contents, manifest: &PackageFile) -> BTreeSet<String> {
-        let parent = Pom::parse(manifest.content()).filter(|pom| manifest.path == POM && pom.extension() == "pom").unwrap_or_default();
-        // A plugin that writes the POM fills in versions and properties, but adds no plugin.
-        let counts = |path: &&String| !self.is_written || path.ends_with("plugin.artifactId");
-        parent.inherited.difference(&self.inherited).map(|(path, _)| path).filter(counts).cloned().collect()
+        match Pom::parse(manifest.content()).filter(|pom| manifest.path == POM && pom.extension() == "pom") {
+            // A plugin that writes the POM fills in versions and properties, but adds no plugin.
+            Some(parent) if self.is_written => parent.added_plugins(&self.own),
+            Some(parent) => parent.first_changed_setting(&self.own).cloned().into_iter().collect(),
+            None => BTreeSet::new(),
+        }
     }
 }
 

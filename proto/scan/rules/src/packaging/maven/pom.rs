@@ -59,8 +59,8 @@ pub struct Pom {
     pub parent: Option<Coordinates>,
     packaging: String,
     has_gradle_module: bool,
-    /// The settings that a child project inherits, each as the path of its element and its value.
-    pub(super) inherited: BTreeSet<(String, String)>,
+    /// The settings that a child project inherits, each as the path of its element and its value, in the file's order.
+    inherited: Vec<(String, String)>,
     /// The URLs in `<scm>`, followed by the project's home page.
     pub addresses: Vec<String>,
     /// The properties that the POM defines, plus `project.groupId`, `project.artifactId` and `project.version`.
@@ -100,7 +100,7 @@ impl Pom {
         Some(Self {
             packaging: text_of(project, "packaging"),
             has_gradle_module: text.contains("published-with-gradle-metadata"),
-            inherited: project.descendants().filter_map(inherited).filter(|(_, value)| *value != own.version).collect(),
+            inherited: project.descendants().filter_map(inherited).collect(),
             addresses: scm.chain([text_of(project, "url")]).map(|text| filled(&text, &properties)).collect(),
             profiles: profiles().map(|profile| text_of(profile, "id")).collect(),
             modules: modules.map(content).collect(),
@@ -120,6 +120,23 @@ impl Pom {
     /// Returns the extension of the release's main file, such as `jar`.
     pub fn extension(&self) -> &str {
         if ["pom", "war", "ear", "aar"].contains(&&*self.packaging) { &self.packaging } else { "jar" }
+    }
+
+    /// Returns the path of the first inherited setting that differs from `committed`, other than by the project's own version.
+    ///
+    /// The order counts, because it says to which plugin or dependency a value belongs.
+    pub(super) fn first_changed_setting<'p>(&'p self, committed: &'p Self) -> Option<&'p String> {
+        let is_same = |((path, value), (other_path, other)): &(&(String, String), &(String, String))| {
+            path == other_path && (value == other || (*value == self.own.version && *other == committed.own.version))
+        };
+        let same = self.inherited.iter().zip(&committed.inherited).take_while(is_same).count();
+        self.inherited.get(same).or(committed.inherited.get(same)).map(|(path, _)| path)
+    }
+
+    /// Returns the paths of the plugins that `committed` lacks.
+    pub(super) fn added_plugins(&self, committed: &Self) -> BTreeSet<String> {
+        let plugins = self.inherited.iter().filter(|(path, _)| path.ends_with("plugin.artifactId"));
+        plugins.filter(|plugin| !committed.inherited.contains(plugin)).map(|(path, _)| path.clone()).collect()
     }
 }
 
