@@ -274,15 +274,18 @@ impl Gate {
 
     /// Answers with a file that describes a release and can add dependencies to it, unless something speaks against it.
     pub(crate) async fn description(&self, offer: Offer, url: &Url, asked: &Asked) -> Response {
-        let bytes = match self.http.bytes(url, "*/*", Currency::Latest, PAGE_BYTES_MAX).await {
+        let is_private = private::covers(&offer.package);
+        let by_name = async { if is_private { None } else { Some(self.known(&offer.package).await) } };
+        let (body, by_name) = join(self.http.bytes(url, "*/*", Currency::Latest, PAGE_BYTES_MAX), by_name).await;
+        let bytes = match body {
             Ok(body) => body.bytes,
             Err(error) => return unavailable(&error),
         };
         let offer = Offer { digest: Some(Digest::of(&bytes)), ..offer };
-        let known = if private::covers(&offer.package) { self.known_by_digest(&offer).await } else { self.known(&offer.package).await };
+        let known = if let Some(known) = by_name { known } else { self.known_by_digest(&offer).await };
         // A description without a verdict passes, so it also passes while nobody answers.
         let mut refusal = refuse_description(&self.rules, self.tolerance(), &offer, &self.against(&offer), &known.unwrap_or_default());
-        if refusal.is_none() && private::covers(&offer.package) && self.rules.exception_for(&offer.package, now()).is_none() {
+        if refusal.is_none() && is_private && self.rules.exception_for(&offer.package, now()).is_none() {
             refusal = self.scans.refuse_description(&offer).await;
         }
         if let Some(decision) = refusal {
@@ -343,7 +346,11 @@ impl Gate {
     /// A scan takes the place of the waiting time. Exceptions, advisories and the findings of a private network still come first.
     async fn decide_private(&self, offer: &Offer) -> Decision {
         let known = self.known_by_digest(offer).await;
-        let by_policy = decide_under(&self.rules, self.tolerance(), offer, &self.against(offer), known.as_ref());
+        let mut by_policy = decide_under(&self.rules, self.tolerance(), offer, &self.against(offer), known.as_ref());
+        if by_policy.action == Action::Rebuild {
+            by_policy.action = Action::Hold;
+            by_policy.reason += "; your node is not asked to rebuild it, because the result would publish a private name";
+        }
         let is_only_unknown = by_policy.action != Action::Block && known.is_ok_and(|known| known.conclusions.is_empty());
         if self.rules.exception_for(&offer.package, now()).is_some() || !(by_policy.passes() || is_only_unknown) {
             return by_policy;
@@ -406,7 +413,15 @@ impl Gate {
 
     /// An answer expires, and holds for one policy only. A verified finding must outlast both.
     fn last_answer(&self, name: &Purl) -> Option<KnownFiles> {
-        self.answers.last(name).or_else(|| self.judge.kept_findings(name))
+        let last = self.answers.last(name);
+        let Some(mut kept) = self.judge.kept_findings(name) else { return last };
+        // Another command may have verified a finding since the last answer, so that answer passes only the other files.
+        let mut last = last.unwrap_or_default();
+        let is_kept = |artifact: &_| kept.conclusions.iter().any(|found| found.artifact == *artifact);
+        last.conclusions.retain(|file| file.disposition == Disposition::Violated || !is_kept(&file.artifact));
+        last.compared.retain(|file| kept.compared.iter().all(|found| found.artifact != file.artifact));
+        kept.merge(last);
+        Some(kept)
     }
 }
 

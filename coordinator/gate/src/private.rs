@@ -51,6 +51,14 @@ struct Row {
     reason: String,
     evidence: Option<String>,
     hold_ends: Option<Timestamp>,
+    #[serde(default)]
+    signals: Vec<Signal>,
+}
+
+#[derive(Clone, Deserialize)]
+struct Signal {
+    kind: String,
+    strength: String,
 }
 
 impl Scans {
@@ -67,10 +75,9 @@ impl Scans {
         self.row_of(offer).await.decision()
     }
 
-    /// Returns why a file that only describes a release is refused. It needs no cooldown, because clients read many that they do not use.
+    /// Returns why a file that only describes a release is refused.
     pub(crate) async fn refuse_description(self: &Arc<Self>, offer: &Offer) -> Option<Decision> {
-        let row = self.row_of(offer).await;
-        row.hold_ends.is_none().then(|| row.decision())?.filter(|decision| !decision.passes())
+        self.row_of(offer).await.refusal_of_description()
     }
 
     async fn row_of(self: &Arc<Self>, offer: &Offer) -> Row {
@@ -100,6 +107,12 @@ impl Scans {
 }
 
 impl Row {
+    /// A description waits only for a strong risk signal, because clients read many that they do not use, such as the first release's.
+    fn refusal_of_description(self) -> Option<Decision> {
+        let is_risky = self.signals.iter().any(|signal| signal.strength == "strong" && signal.kind != "first-release");
+        (is_risky || self.hold_ends.is_none()).then(|| self.decision())?.filter(|decision| !decision.passes())
+    }
+
     fn decision(self) -> Option<Decision> {
         let action = match self.status.as_str() {
             "skipped" => return None,
@@ -160,4 +173,18 @@ fn purl_of(offer: &Offer) -> Purl {
 
 fn extension_of(offer: &Offer) -> &str {
     offer.file.as_str().rsplit('.').next().unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_description_waits_only_for_a_strong_signal_about_a_change() {
+        for (kind, strength, waits) in [("new-committer", "strong", true), ("first-release", "strong", false), ("dormant", "weak", false)] {
+            let signals = [json!({ "kind": kind, "strength": strength })];
+            let row = json!({ "status": "hold", "reason": "", "holdEnds": "2099-01-01T00:00:00Z", "signals": signals });
+            assert_eq!(Row::deserialize(row).expect("a row").refusal_of_description().is_some(), waits, "{kind}");
+        }
+    }
 }

@@ -207,3 +207,29 @@ fn an_old_private_file_that_cannot_be_scanned_is_refused_unless_the_settings_ski
         assert!(status.contains(expected), "{status}");
     }
 }
+
+#[test]
+fn a_finding_that_another_command_has_verified_overrules_a_stored_pass() {
+    let mut network = network();
+    let registry = registry();
+    let status = |network: &Network, server: &str, data| Gate::start_with(network, &registry, &["--server", server, data]).file("evil").0;
+    let policy = std::fs::read_to_string(network.world.path("policy.toml")).expect("written");
+    let empty = Network::new(Vec::new(), &policy);
+    assert!(status(&network, &empty.server, "--data=gate").contains(" 200 "));
+    assert!(status(&network, &network.server, "--data=other").contains("FAIL"));
+    std::fs::rename(network.world.path("other/findings-1"), network.world.path("gate/findings-1")).expect("the finding is kept");
+    network.stop();
+    assert!(status(&network, &network.server, "--data=gate").contains("FAIL"));
+}
+
+#[test]
+fn no_node_is_asked_to_rebuild_a_private_release() {
+    let network = network();
+    let registry = registry();
+    let policy = std::fs::read_to_string(network.world.path("policy.toml")).expect("written").replace("version = 1", "version = 3");
+    network.world.file("policy.toml", format!("{policy}\n[gate]\nunknown = 'rebuild'\n").as_bytes());
+    let table = format!("[[private]]\npackages = ['pypi:fresh']\nregistry = '{registry}/simple/'\naction = 'skip'");
+    network.world.file("quorate.toml", table.as_bytes());
+    let (status, text) = Gate::start_with(&network, &registry, &["--server", &network.server, "--node=."]).file("fresh");
+    assert!(status.contains("HOLD") && String::from_utf8_lossy(&text).contains("not asked to rebuild"), "{status}");
+}
