@@ -13,7 +13,7 @@ use quorate_tally::crew::{Release, Standby};
 use quorate_tests::pooler::PgBouncer;
 use quorate_tests::services::Postgres;
 
-const SUITE: [fn(Run); 8] = [order, out_of_turn, failures, findings, standing_by, counts, giving_up, clock_jumps];
+const SUITE: [fn(Run); 9] = [order, out_of_turn, one_turn, failures, findings, standing_by, counts, giving_up, clock_jumps];
 
 /// A queue with its running node, and a clock.
 struct Run {
@@ -214,6 +214,21 @@ fn giving_up(mut run: Run) {
     assert_eq!(readiness(&mut run), [(paused, None), (ready, None)].into());
     run.jobs.forget_rejected_from_feeds(1).unwrap();
     assert_eq!(run.listed(), "listed ready, ready rejected");
+}
+
+/// A job that is given back keeps its turn, so that it is not compared again.
+fn one_turn(mut run: Run) {
+    let turn = |run: &mut Run| match run.jobs.changes().pop() {
+        Some(Change::Waits(job)) => job.turn,
+        other => panic!("{other:?}"),
+    };
+    run.add("pypi/a", Lane::Watched);
+    let first = turn(&mut run);
+    let claim = run.claim().unwrap();
+    run.jobs.give_back(&claim, run.now).unwrap();
+    drop(claim);
+    run.wait(1);
+    assert_eq!(turn(&mut run), first);
 }
 
 fn counts(mut run: Run) {

@@ -109,7 +109,8 @@ impl Table {
         self.database
             .execute(statement, &[&id, &text, &lane, &ticket.kind, &state, &added, &since, &due, &release_of(job), &retry, &finding])?;
         self.unreported.arrivals.extend(Arrival::of(job, now));
-        self.unreported.note(job.id, Some(job));
+        // The row is read back, because the database rounds its time, and another time would count as a new turn.
+        self.report(job.id, now)?;
         Ok(true)
     }
 
