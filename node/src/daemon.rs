@@ -389,6 +389,7 @@ impl Daemon {
 
     /// Checks build witnesses of others, signs staged outcomes, and starts builds.
     async fn round(&mut self) -> Result<(), DaemonError> {
+        self.work.checked_clock = Reading::now();
         let signing =
             Signing { certificate: self.work.certified(), danger: self.guard.danger().await?, is_removed: self.membership.is_removed };
         let may_sign = signing.danger.is_none();

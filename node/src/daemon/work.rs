@@ -77,6 +77,8 @@ pub(super) struct Work {
     feeds: Feeds,
     jobs: Box<dyn Jobs>,
     clock: QueueClock,
+    /// The clocks just before the system clock was last compared with those of others.
+    pub(super) checked_clock: Reading,
     scheduler: Scheduler<JobId>,
     searches: HashMap<JobId, Search>,
     /// The jobs that have left the queue since its rejected ones were last counted.
@@ -115,6 +117,7 @@ impl Work {
             feeds,
             jobs,
             clock,
+            checked_clock: Reading::now(),
             scheduler,
             searches: HashMap::new(),
             gone_count: 0,
@@ -182,6 +185,7 @@ impl Work {
         }
         self.take_in(config)?;
         if may_sign {
+            self.end_holds().await?;
             for (added, id) in self.jobs.built()? {
                 self.sign(id, added).await?;
             }
@@ -197,7 +201,7 @@ impl Work {
     /// A feed that cannot be written stops the node, because its state is unknown until it is read again. An outcome that no
     /// peer would accept only rejects its job: a publisher can cause one, and must not stop the node.
     async fn sign(&mut self, id: JobId, added: Timestamp) -> Result<(), DaemonError> {
-        if self.is_held_back(id).await? {
+        if self.held.contains_key(&id) {
             return Ok(());
         }
         let now = now().whole_seconds();
@@ -215,6 +219,10 @@ impl Work {
             Ok((step.transpose()?, feeds.rebuild_objects_to(&wanted)))
         });
         let (step, has_objected) = step.await?;
+        // The feed has read the clock again, to date a promise or to end one.
+        if self.has_clock_jumped() {
+            return Ok(());
+        }
         // The comparison follows the vote, but not before that is revealed. A result that is no news may be from just before a crash.
         let objects = word.rebuild_objects;
         let is_restated = if step.is_some() { objects || has_objected } else { objects && has_objected };
@@ -257,15 +265,16 @@ impl Work {
         Ok(())
     }
 
-    /// Whether a job's result must stay hidden for now.
-    async fn is_held_back(&mut self, id: JobId) -> Result<bool, DaemonError> {
-        let Some((task, until)) = self.held.get(&id).copied() else { return Ok(false) };
+    /// Forgets the holds of the results that may no longer have to stay hidden.
+    async fn end_holds(&mut self) -> Result<(), DaemonError> {
+        let mut held = std::mem::take(&mut self.held);
         let settle = self.terms.map_or(Duration::ZERO, |terms| terms.settle);
-        let due = self.on_feeds(move |feeds| Ok(feeds.is_due(&task, until, settle))).await?;
-        if due {
-            self.held.remove(&id);
-        }
-        Ok(!due)
+        let remaining = self.on_feeds(move |feeds| {
+            held.retain(|_, (task, until)| !feeds.is_due(task, *until, settle));
+            Ok(held)
+        });
+        self.held = remaining.await?;
+        Ok(())
     }
 
     fn publish(&self, item: &FeedItem) {
@@ -354,8 +363,16 @@ impl Work {
         SecretKey::from_seed(&self.identity.key().seed())
     }
 
-    /// The certificate, if it is valid at `now`. Logs an error if it is not.
+    /// A jump must be checked before anything is signed, because one entry from the future stops the whole feed until that time.
+    fn has_clock_jumped(&self) -> bool {
+        Reading::now().jump_since(self.checked_clock).is_some()
+    }
+
+    /// Returns the certificate, if the node may sign at `now`. Logs an error if the certificate is not valid.
     fn certificate(&mut self, now: Timestamp) -> Option<Vec<u8>> {
+        if self.has_clock_jumped() {
+            return None;
+        }
         let certificate = self.identity.certificate(now).map(|certificate| certificate.bytes().to_vec());
         if certificate.is_none() {
             self.warn_about_certificate("expired-certificate");

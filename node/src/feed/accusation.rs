@@ -4,6 +4,7 @@ use quorate_proto::account::Account;
 use quorate_proto::result::{Outcome, Source};
 use quorate_proto::track_record::Weight;
 use quorate_proto::{Purl, is_hidden};
+use quorate_tally::word::objects;
 
 /// Longest line, in characters.
 const CHARS_MAX: usize = 400;
@@ -23,15 +24,12 @@ impl Grounds<'_> {
     /// are replaced.
     pub fn accusation(self) -> Option<String> {
         let version = self.package.version().unwrap_or_default();
-        let differs = matches!(self.outcome, Outcome::Different { .. });
         let headline = match self.account {
             Some(account) if account.conclusion.accuses() => account.headline_with(version, self.outcome, self.source),
             Some(account) if self.package.is_action() && account.departure() == Some(Weight::Downgraded) => {
                 account.headline_about(self.package, self.outcome, self.source)
             }
-            account if differs && account.is_none_or(|account| account.conclusion.admits_a_match()) => {
-                format!("{version} differs from its rebuild")
-            }
+            account if objects(self.outcome, account) => format!("{version} differs from its rebuild"),
             _ => return None,
         };
         let shown = |c: char| if is_hidden(c) || c.is_control() { char::REPLACEMENT_CHARACTER } else { c };
