@@ -192,9 +192,11 @@ impl Network {
     pub(crate) async fn restore_backup(&mut self) -> anyhow::Result<()> {
         // The monitor remembers a checkpoint, and so its next run notices another history.
         self.audit_log().await?;
+        // The checkpoint on disk is written before the backup gets it, and is published only afterwards.
+        let served = probe::get(&self.endpoints[COORDINATOR], "/checkpoint").await?;
         self.kill(COORDINATOR).await?;
         self.backup.stop().await?;
-        let published = self.log_size()?;
+        let published = size_in(&served).context("the coordinator has served no checkpoint")?;
         let copied = checkpoint_size(&self.backup.mirror())?;
         ensure!(copied >= published, "the backup has only {copied} of {published} published entries");
         mount("umount", &["--lazy"], &self.data(COORDINATOR))?;
@@ -389,8 +391,12 @@ impl Network {
 /// The number of entries that the checkpoint in a log's directory covers.
 fn checkpoint_size(log: &Path) -> anyhow::Result<u64> {
     let path = log.join("checkpoint");
-    let size = fs::read_to_string(&path).ok().and_then(|checkpoint| checkpoint.lines().nth(1)?.parse().ok());
+    let size = fs::read_to_string(&path).ok().and_then(|checkpoint| size_in(&checkpoint));
     size.with_context(|| format!("`{}` cannot be read as a checkpoint", path.display()))
+}
+
+fn size_in(checkpoint: &str) -> Option<u64> {
+    checkpoint.lines().nth(1)?.parse().ok()
 }
 
 fn free_address() -> String {
