@@ -46,7 +46,7 @@ enum PollError {
     Read(#[from] ReadError),
     #[error(transparent)]
     Unavailable(#[from] Unavailable),
-    #[error("the policy no longer has this operator: run `quorate-coordinator publisher remove`")]
+    #[error("the policy in force lacks this operator: unless you have just added it, run `quorate-coordinator publisher remove`")]
     NotEnrolled,
     #[error("the log refused an entry of the file: {0}")]
     Refused(&'static str),
@@ -84,7 +84,11 @@ impl Follower {
         for (_, (_, label)) in polled.extract_if(.., |operator, _| listed.iter().all(|publisher| publisher.operator != *operator)) {
             self.remove_metrics(&label);
         }
-        let is_due = |publisher: &&Followed| polled.get(&publisher.operator).is_none_or(|(last, _)| last.elapsed() >= publisher.interval());
+        // A new publisher can be listed before the policy that names it is in force. Its label changes with that policy.
+        let is_due = |publisher: &&Followed| {
+            let last = polled.get(&publisher.operator).filter(|(_, label)| *label == self.label(publisher.operator));
+            last.is_none_or(|(last, _)| last.elapsed() >= publisher.interval())
+        };
         let due: Vec<_> = listed.iter().filter(is_due).collect();
         for publisher in &due {
             let label = self.label(publisher.operator);

@@ -108,8 +108,9 @@ fn enrol(in_force: &InForce, policy: &Policy, name: &str, key: OperatorId) -> an
     PolicyText::parse(longer.text().into())?;
     in_force.put(policy.text().as_bytes(), longer.text().as_bytes())?;
     println!("added `{name}` to the policy: new releases need {} of {} operators", longer.threshold(), longer.size());
-    if longer.threshold() > policy.size() {
-        eprintln!("warning: the others cannot reach that threshold, and a publisher votes only on its own dependencies: lower `threshold`");
+    let publishers = followed::list(&in_force.state)?.into_iter().filter(|publisher| policy.enrolled().contains(&publisher.operator));
+    if longer.threshold() + publishers.count() > policy.size() {
+        eprintln!("warning: the nodes cannot reach that threshold, and a publisher votes only on its own dependencies: lower `threshold`");
     }
     Ok(longer)
 }

@@ -50,6 +50,8 @@ pub(super) fn render(coverage: &Coverage, logs_comparisons: bool) -> Markup {
                 dd { "A quorum of operators has compared the same file of the release with its source, whatever they found. Nothing was built." }
                 dt { "Rebuilt" }
                 dd { "A quorum of operators has built the same file of the release, whether or not it matched. A failed build does not count." }
+                dt { "Quorum" }
+                dd { "These figures use today's threshold, so they can be lower for a day after an operator joins. Verdicts keep their threshold." }
                 dt { "Delay" }
                 dd { "The time from the upload until the quorum had signed, by the nodes' clocks. Releases without a quorum are not included." }
             }
