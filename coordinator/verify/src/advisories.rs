@@ -82,19 +82,21 @@ impl Reading {
 
     /// Reads back to the newest known declaration, and returns the newest one of the log.
     async fn read_new(&mut self, server: &Server, policy: &Policy) -> Result<Option<Digest>, ServerError> {
+        if self.in_force.is_none() {
+            let kept = server.kept.advisories().into_iter().filter(|declared| policy.hears(declared.declaration()));
+            self.accepted.extend(kept.map(|declared| (declared.digest(), Arc::new(declared))));
+        }
         let (mut newest, mut before) = (None, None);
         for _ in 0..PAGES_MAX {
             let page = server.declaration_page(before, DECLARATIONS_MAX).await?;
-            for envelope in page.envelopes() {
-                let digest = Digest::of(envelope);
-                newest.get_or_insert(digest);
-                if self.newest == Some(digest) {
-                    return Ok(newest);
-                }
-                let accepted = VerifiedDeclaration::verify(envelope).ok().filter(|declared| policy.hears(declared.declaration()));
-                self.accepted.extend(accepted.map(|declared| (digest, Arc::new(declared))));
-            }
-            let Some(next) = page.next else { return Ok(newest) };
+            newest = newest.or_else(|| page.envelopes().next().map(Digest::of));
+            let unread: Vec<_> = page.envelopes().take_while(|envelope| self.newest != Some(Digest::of(envelope))).collect();
+            let unknown = unread.iter().filter(|envelope| !self.accepted.contains_key(&Digest::of(envelope)));
+            let verified = unknown.filter_map(|envelope| VerifiedDeclaration::verify(envelope).ok());
+            let new: Vec<_> = verified.filter(|declared| policy.hears(declared.declaration())).map(Arc::new).collect();
+            server.kept.keep_advisories(&new);
+            self.accepted.extend(new.into_iter().map(|declared| (declared.digest(), declared)));
+            let Some(next) = page.next.filter(|_| unread.len() == page.envelopes().count()) else { return Ok(newest) };
             if before.is_some_and(|before| next >= before) {
                 return Err(ServerError::RepeatedPages);
             }

@@ -7,6 +7,8 @@
 //!
 //! If the policy names a log, results that the logged verdict does not name can only make the outcome worse, too.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use quorate_proto::bundle::Bundle;
 use quorate_proto::verified::FeedItem;
 use quorate_proto::{ArtifactId, ArtifactSlot, Digest, FileName, Purl, Timestamp};
@@ -226,6 +228,17 @@ impl Assessment {
 
 /// Assesses `subject` at the given times.
 pub fn assess(trust: &Trust, subject: Subject, gathered: &Gathered, times: Times) -> Assessment {
+    assess_with_kept(trust, subject, gathered, times, BTreeMap::new())
+}
+
+/// Works like [`assess`]. `kept` has log indexes that were proved earlier, for the results that the coordinator now leaves out.
+pub(crate) fn assess_with_kept(
+    trust: &Trust,
+    subject: Subject,
+    gathered: &Gathered,
+    times: Times,
+    kept: BTreeMap<Digest, u64>,
+) -> Assessment {
     let Times { clock, as_of: now } = times;
     let admission = |policy| Admission { enrolled: Policy::enrolled(policy), certificates: &trust.certificates, now: clock };
     let artifact = subject.artifact().cloned().unwrap_or_else(|| unpublished(&subject));
@@ -233,10 +246,15 @@ pub fn assess(trust: &Trust, subject: Subject, gathered: &Gathered, times: Times
     let log = check_log(gathered.claim.as_ref(), trust.log.as_ref());
     let log_with_joins = trust.log.as_ref().filter(|_| !trust.policy.joins().is_empty());
     let indexes = log_with_joins.and_then(|log| proved_indexes(gathered.claim.as_ref()?, log)).unwrap_or_default();
-    let bounds = claimed.iter().flatten().flat_map(|verdict| dated_by(verdict, &log, &trust.policy)).collect();
+    let named: BTreeSet<_> = claimed.iter().flatten().flat_map(Verdict::rests_on).collect();
+    let omitted = kept.into_iter().filter(|(digest, _)| !named.contains(digest));
+    let bounds = claimed.iter().flatten().flat_map(|verdict| dated_by(verdict, &log, &trust.policy)).chain(omitted).collect();
     let check =
         |policy| Evidence::check(&gathered.items, &gathered.pairs, &gathered.declarations, admission(policy)).placed(&indexes, &bounds);
     let mut evidence = check(&trust.policy);
+    if let LogCheck::Proven { index, .. } = &log {
+        evidence.logged_by = named.iter().map(|digest| (*digest, *index)).collect();
+    }
     let verdict = tally_as_of(&trust.policy, &artifact, evidence.statements(), evidence.circumstances(now));
     // Other operators may count under the coordinator's policy, so the evidence is verified again for it.
     let theirs = gathered.their_policy.as_ref().map(|policy| (policy, check(policy)));

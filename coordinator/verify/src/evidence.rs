@@ -56,6 +56,8 @@ pub struct Evidence {
     refused: BTreeMap<&'static str, usize>,
     /// What the results say about the cooldown of the assessed file. It is kept here because an assessment cannot gain a field.
     pub(crate) cooldowns: CooldownIndex,
+    /// The proved log index of the coordinator's verdict, for each statement that it names.
+    pub(crate) logged_by: BTreeMap<Digest, u64>,
 }
 
 impl Admission<'_> {

@@ -4,6 +4,7 @@
 //! revocation or a later attestation removes one. A policy that ignores it does not, because commands with other policies share the
 //! directory. See "Findings of a network" in `docs/spec/cache.md`.
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::{fs, io};
@@ -15,12 +16,16 @@ use quorate_proto::verified::FeedItem;
 use quorate_proto::{ArtifactId, Digest, NodeId, OperatorId, Purl};
 use quorate_tally::Verdict;
 use quorate_tally::word::is_finding;
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use crate::evidence::Evidence;
 
 /// The name of the directory, which has the version of its format.
 const DIRECTORY: &str = "findings-1";
+
+/// The subdirectory for advisories and their retractions.
+const ADVISORIES: &str = "advisories";
 
 /// Is told about a file that cannot be read or written.
 pub(crate) type Warn = fn(&Path, &io::Error);
@@ -39,11 +44,14 @@ pub(crate) enum Kind {
 
 /// One kept attestation.
 #[derive(Debug, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
 pub(crate) struct Finding {
     kind: Kind,
     pub(crate) artifact: ArtifactId,
     pub(crate) certificate: String,
     pub(crate) envelope: String,
+    /// A log index by which the attestation is proved to have been logged. Without it, a later join would raise its threshold.
+    logged_by: Option<u64>,
 }
 
 impl KeptFindings {
@@ -69,6 +77,29 @@ impl KeptFindings {
         own.map(|finding| FeedItem { certificate: finding.certificate.into_bytes(), envelope: finding.envelope.into_bytes() }).collect()
     }
 
+    /// Returns by which log index each rebuild that objects to a file was logged.
+    pub(crate) fn log_indexes_of(&self, artifact: &ArtifactId) -> BTreeMap<Digest, u64> {
+        let findings = self.of_bytes(artifact.digest).into_iter();
+        findings.filter_map(|finding| Some((Digest::of(finding.envelope.as_bytes()), finding.logged_by?))).collect()
+    }
+
+    /// Returns the kept advisories and retractions.
+    pub(crate) fn advisories(&self) -> Vec<VerifiedDeclaration> {
+        let envelopes = self.read_all::<Vec<String>>(ADVISORIES).into_iter().flatten();
+        envelopes.filter_map(|envelope| VerifiedDeclaration::verify(envelope.as_bytes()).ok()).collect()
+    }
+
+    /// Keeps the advisories and retractions among `declarations`. They share one file, because a log can have thousands.
+    pub(crate) fn keep_advisories(&self, declarations: &[Arc<VerifiedDeclaration>]) {
+        let wanted = declarations.iter().filter(|one| matches!(one.declaration(), Declaration::Advisory(_) | Declaration::Retraction(_)));
+        let envelopes: Vec<_> = wanted.map(|declared| String::from_utf8_lossy(declared.bytes())).collect();
+        let Some((root, warn)) = self.0.as_ref().filter(|_| !envelopes.is_empty()) else { return };
+        let path = root.join(ADVISORIES).join(format!("{}.json", Digest::of(envelopes.concat().as_bytes()).to_hex()));
+        if let Err(error) = write(&path, &envelopes) {
+            warn(&path, &error);
+        }
+    }
+
     /// Keeps the findings behind the votes of a verdict, and forgets those that have been replaced or withdrawn.
     pub(crate) fn follow(&self, verdict: &Verdict, evidence: &Evidence) {
         let counted = || verdict.votes.iter().flat_map(|vote| &vote.results).filter_map(|digest| evidence.statement(digest));
@@ -77,7 +108,8 @@ impl KeptFindings {
             let counts = counted().any(|other| other.digest() == statement.digest());
             let is_replaced = counted().any(|other| other.node() == node && other.position().sequence > sequence);
             if counts || is_replaced || is_withdrawn(evidence.declarations(), statement.operator(), node, sequence, &[statement.digest()]) {
-                self.update(Kind::Rebuild, &verdict.artifact, &evidence.items[&statement.digest()], counts);
+                let logged_by = statement.log_index().or_else(|| evidence.logged_by.get(&statement.digest()).copied());
+                self.update(Kind::Rebuild, &verdict.artifact, &evidence.items[&statement.digest()], logged_by, counts);
             }
         }
     }
@@ -95,15 +127,16 @@ impl KeptFindings {
         let is_replaced = counted().any(|other| other.node() == flagged.node() && other.signed_at() > flagged.signed_at());
         let digests: Vec<_> = flagged.findings().restates.into_iter().chain([flagged.digest()]).collect();
         if counts || is_replaced || is_withdrawn(declarations, flagged.operator(), flagged.node(), u64::MAX, &digests) {
-            self.update(Kind::Comparison, flagged.artifact(), item, counts);
+            self.update(Kind::Comparison, flagged.artifact(), item, None, counts);
         }
     }
 
     /// Stores a verified finding if it `counts`, and removes it otherwise.
-    fn update(&self, kind: Kind, artifact: &ArtifactId, item: &FeedItem, counts: bool) {
+    fn update(&self, kind: Kind, artifact: &ArtifactId, item: &FeedItem, logged_by: Option<u64>, counts: bool) {
         let Some((root, warn)) = &self.0 else { return };
         let text = |bytes| String::from_utf8_lossy(bytes).into_owned();
-        let finding = Finding { kind, artifact: artifact.clone(), certificate: text(&item.certificate), envelope: text(&item.envelope) };
+        let finding =
+            Finding { kind, artifact: artifact.clone(), certificate: text(&item.certificate), envelope: text(&item.envelope), logged_by };
         for key in [artifact.digest, key_of(&artifact.slot.package)] {
             let path = root.join(key.to_hex()).join(format!("{}.json", Digest::of(&item.envelope).to_hex()));
             let updated = if counts { store(&path, &finding) } else { found(fs::remove_file(&path)).map(drop) };
@@ -114,13 +147,16 @@ impl KeptFindings {
     }
 
     fn listed(&self, kind: Kind, key: Digest) -> Vec<Finding> {
+        self.read_all::<Finding>(&key.to_hex()).into_iter().filter(|finding| finding.kind == kind).collect()
+    }
+
+    fn read_all<T: DeserializeOwned>(&self, subdirectory: &str) -> Vec<T> {
         let Some((root, warn)) = &self.0 else { return Vec::new() };
-        let directory = root.join(key.to_hex());
+        let directory = root.join(subdirectory);
         let entries = found(fs::read_dir(&directory)).inspect_err(|error| warn(&directory, error)).ok().flatten();
         let paths = entries.into_iter().flatten().flatten().map(|entry| entry.path());
         let paths = paths.filter(|path| path.extension().is_some_and(|extension| extension == "json"));
-        let findings = paths.filter_map(|path| found(read(&path)).inspect_err(|error| warn(&path, error)).ok()?);
-        findings.filter(|finding| finding.kind == kind).collect()
+        paths.filter_map(|path| found(read(&path)).inspect_err(|error| warn(&path, error)).ok()?).collect()
     }
 }
 
@@ -146,14 +182,16 @@ fn key_of(package: &Purl) -> Digest {
     Digest::of(format!("{}/{}", package.package_type(), package.path()).to_lowercase().as_bytes())
 }
 
-fn read(path: &Path) -> io::Result<Finding> {
+fn read<T: DeserializeOwned>(path: &Path) -> io::Result<T> {
     Ok(serde_json::from_slice(&fs::read(path)?)?)
 }
 
 fn store(path: &Path, finding: &Finding) -> io::Result<()> {
-    if read(path).is_ok() {
-        return Ok(());
-    }
+    let index = |finding: &Finding| finding.logged_by.unwrap_or(u64::MAX);
+    if read(path).is_ok_and(|stored| index(&stored) <= index(finding)) { Ok(()) } else { write(path, finding) }
+}
+
+fn write(path: &Path, content: &impl Serialize) -> io::Result<()> {
     fs::create_dir_all(quorate_durable::parent(path))?;
-    quorate_durable::replace(path, &serde_json::to_vec(finding)?)
+    quorate_durable::replace(path, &serde_json::to_vec(content)?)
 }

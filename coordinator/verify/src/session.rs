@@ -12,7 +12,7 @@ use quorate_tally::decision::Question;
 use quorate_tally::{Disposition, Policy};
 
 use crate::advisories::LoggedAdvisories;
-use crate::assess::{Assessment, Gathered, Subject, Times, assess, assess_bundle};
+use crate::assess::{Assessment, Gathered, Subject, Times, assess, assess_bundle, assess_with_kept};
 use crate::claim::Claim;
 use crate::published::{named_releases, releases_of, spellings};
 use crate::server::{ArtifactList, KnownKind, Server, ServerError};
@@ -354,9 +354,15 @@ impl Session {
     /// Fetches and assesses the evidence about one artifact.
     pub async fn assess(&self, artifact: ArtifactId) -> Result<Assessment, ServerError> {
         let gathered = self.gather(&artifact).await?;
-        let assessment = assess(&self.trust, Subject::Artifact(artifact), &gathered, self.times);
+        Ok(self.assess_gathered(artifact, &gathered))
+    }
+
+    /// Assesses a file with the log indexes of its kept findings, and updates those findings.
+    pub(crate) fn assess_gathered(&self, artifact: ArtifactId, gathered: &Gathered) -> Assessment {
+        let indexes = self.server.kept.log_indexes_of(&artifact);
+        let assessment = assess_with_kept(&self.trust, Subject::Artifact(artifact), gathered, self.times, indexes);
         self.server.kept.follow(&assessment.verdict, &assessment.evidence);
-        Ok(assessment)
+        assessment
     }
 
     /// Fetches the evidence about one artifact. The verdict is fetched first. If a result arrives in between, there is

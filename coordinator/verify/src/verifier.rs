@@ -21,7 +21,7 @@ use quorate_tally::pack::{Conclusion, PACK_BYTES_MAX};
 use quorate_tally::passage::{FileCase, Tolerance, decide_passage};
 use quorate_tally::{Pack, Policy, State};
 
-use crate::assess::{Assessment, Gathered, Subject, Times, assess, assess_bundle};
+use crate::assess::{Assessment, Gathered, Times, assess_bundle};
 use crate::error::Error;
 use crate::file::{read_bundle, read_file};
 use crate::lookup::{Listing, Lookup, LookupAnswer};
@@ -206,12 +206,9 @@ impl Verifier {
         };
         let known = match &self.source {
             Source::Server(session) => {
-                let times = now();
+                let session = session.at(now());
                 let gathered = session.gather(&artifact).await?;
-                let trust = Arc::clone(&self.trust);
-                let assessment = on_thread(move || assess(&trust, Subject::Artifact(artifact), &gathered, times)).await;
-                session.server.kept.follow(&assessment.verdict, &assessment.evidence);
-                of_assessment(assessment)
+                of_assessment(on_thread(move || session.assess_gathered(artifact, &gathered)).await)
             }
             Source::Bundle(bundle) if bundle.artifact == artifact => of_assessment(assess_bundle(&self.trust, bundle, now())),
             Source::Pack(pack) => pack.verdict_on(&artifact)?.zip(pack.cooldown_of(&artifact)?).map(|(file, facts)| of_facts(file, facts)),
@@ -345,9 +342,15 @@ impl Verifier {
         let mut answer = LookupAnswer { compared, ..LookupAnswer::default() };
         for file in rebuilt.into_iter().flatten() {
             let gathered = Gathered { items: session.server.kept.items_of(&file), ..Gathered::default() };
-            answer.rebuilt.merge(of_assessment(assess(&self.trust, Subject::Artifact(file), &gathered, now())).unwrap_or_default());
+            answer.rebuilt.merge(of_assessment(session.at(now()).assess_gathered(file, &gathered)).unwrap_or_default());
         }
         answer
+    }
+
+    /// Returns the advisories that earlier commands have verified. Use it if [`Self::advisories`] fails.
+    pub fn kept_advisories(&self) -> Advisories {
+        let Source::Server(session) = &self.source else { return Advisories::default() };
+        Advisories::among(self.policy(), &session.server.kept.advisories())
     }
 
     /// Returns only the source comparisons, for each of these releases. Qualifiers are ignored, so the files may be of any registry.

@@ -113,8 +113,8 @@ fn a_file_that_nobody_has_rebuilt_can_be_declared_compromised() {
         let list = reply(&json!({"declarations": [{"logIndex": 7, "envelope": envelope}], "truncated": false}));
         world.ask(BTreeMap::from([("/api/v1/declarations".to_owned(), list)]), &["verify", &world.artifact.digest.to_string()])
     };
-    assert_eq!(say(&person()).code, 1);
     assert_eq!(say(&SecretKey::from_seed(&[61; 32])).code, 3);
+    assert_eq!(say(&person()).code, 1);
 }
 
 /// A log with declarations, and a verdict after each. `hides` selects one that the verdict after it ignores.

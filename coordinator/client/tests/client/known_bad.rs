@@ -87,8 +87,8 @@ fn every_page_of_declarations_is_read_and_only_the_policys_people_count() {
     let first = page(Declaration::Advisory(advisory(stranger.signer_id(), "X-1", wheel("worm").digest)), &stranger, Some(7));
     lock(&network, &[("worm", OLD)]);
     for (second, code) in [
-        (page(advisory_against("pkg:pypi/worm"), &responder(), None), 1),
         (page(advisory_against("pkg:pypi/other"), &responder(), None), 0),
+        (page(advisory_against("pkg:pypi/worm"), &responder(), None), 1),
         (Reply::Status(500), 2),
         (first.clone(), 2),
     ] {

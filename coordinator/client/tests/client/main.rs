@@ -42,6 +42,7 @@ mod images;
 mod import;
 mod incidents;
 mod joins;
+mod kept;
 mod known_bad;
 mod lists;
 mod modules;

@@ -321,6 +321,9 @@ fn an_advisory_goes_first_and_a_scan_without_the_advisories_does_not_pass() {
 
     let down = format!("--server=http://127.0.0.1:{}", free_port());
     let report = setup.report(&[&down]);
+    assert_eq!((&report["totals"]["compromised"], &report["network"]["lacksAdvisories"]), (&json!(1), &json!(true)));
+    std::fs::remove_dir_all(setup.world.path(".cache/quorate/findings-1")).expect("the advisory is kept");
+    let report = setup.report(&[&down]);
     assert_eq!(results(&report), [LOCAL; 3]);
     assert_eq!((&report["exit"], &report["network"]["lacksAdvisories"]), (&json!(2), &json!(true)));
     let report = setup.report(&[&down, "--no-server"]);

@@ -55,6 +55,7 @@ impl Coordinator {
         let verifier = Verifier::from_server(Arc::clone(&session.trust), session.server.clone());
         let questions: Vec<_> = query.releases.iter().cloned().map(Lookup::Release).collect();
         let found = ask(&verifier, answer, &questions).await.inspect_err(|_| {
+            answer.kept_advisories = verifier.kept_advisories().signed().cloned().collect();
             answer.releases = questions.iter().map(|question| known(verifier.kept_findings(question))).collect();
         });
         for found in found? {

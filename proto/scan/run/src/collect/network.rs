@@ -92,7 +92,7 @@ impl Network {
         check.error = answer.error;
         tell_problems(&check);
 
-        advice.advisories = Arc::new(answer.advisories.into_iter().flatten().collect());
+        advice.advisories = Arc::new(answer.advisories.unwrap_or(answer.kept_advisories).into_iter().collect());
         advice.set_vouches(&answer.vouches);
         let mut network = Self { check: Some(check), ..Self::default() };
         for (package, known) in releases.into_iter().zip(answer.releases) {
@@ -242,7 +242,7 @@ fn has_finding(account: &Account) -> bool {
 
 fn tell_problems(check: &NetworkCheck) {
     if let Some(error) = &check.error {
-        eprintln!("note: the network is not used, so all packages are compared on this machine: {}", plain(error));
+        eprintln!("note: the network is not used, except for findings that were verified earlier: {}", plain(error));
     }
     if check.rejected > 0 {
         eprintln!("note: the coordinator has sent {} that did not verify, which the scan ignores", count(check.rejected, "attestation"));

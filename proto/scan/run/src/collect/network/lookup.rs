@@ -34,6 +34,8 @@ pub struct NetworkQuery {
 pub struct NetworkAnswer {
     /// The signed advisories in force. `None` if they could not be fetched.
     pub advisories: Option<Vec<Notice>>,
+    /// The advisories that earlier commands have verified. They count if `advisories` could not be fetched.
+    pub kept_advisories: Vec<Notice>,
     /// The envelopes of the signed approvals, and of their retractions.
     pub vouches: Vec<String>,
     /// One element for each release of the query, in the same order. After an error, they have only the findings that were kept.
