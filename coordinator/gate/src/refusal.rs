@@ -63,8 +63,7 @@ fn plain(reason: &str) -> String {
     if text.len() <= REASON_BYTES_MAX {
         return text;
     }
-    let (start, end) = (&text[..REASON_BYTES_MAX - OMISSION.len() - END_BYTES], &text[text.len() - END_BYTES..]);
-    [start.rsplit_once(' ').map_or(start, |(words, _)| words), OMISSION, end.split_once(' ').map_or(end, |(_, words)| words)].concat()
+    [&text[..REASON_BYTES_MAX - OMISSION.len() - END_BYTES], OMISSION, &text[text.len() - END_BYTES..]].concat()
 }
 
 #[cfg(test)]
@@ -77,8 +76,7 @@ mod tests {
         assert_eq!(response.status(), 403);
         let phrase = response.extensions().get::<ReasonPhrase>().map(|phrase| phrase.as_bytes().to_vec());
         assert_eq!(phrase.as_deref(), Some(&b"quorate: not the published?file: ?"[..]));
-        assert!(plain(&"x".repeat(1000)).len() <= REASON_BYTES_MAX);
-        assert!(plain(&"unknown ".repeat(100)).contains(" unknown ... unknown "));
-        assert!(plain(&format!("{}; it waits until tomorrow", "é".repeat(1000))).ends_with(" it waits until tomorrow"));
+        assert_eq!(plain(&"x".repeat(1000)).len(), REASON_BYTES_MAX);
+        assert!(plain(&format!("{}; it waits until tomorrow", "é".repeat(1000))).ends_with("; it waits until tomorrow"));
     }
 }
