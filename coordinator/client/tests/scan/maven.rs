@@ -97,7 +97,7 @@ fn a_parent_pom_is_held_if_a_setting_is_removed_or_swapped() {
         )
     };
     let reviewed = plugin("a", "2") + &plugin("b", "3");
-    for published in [reviewed.clone(), plugin("a", "3") + &plugin("b", "2"), plugin("a", "2")] {
+    for published in [reviewed.clone(), plugin("a", "3") + &plugin("b", "2"), plugin("a", "2"), plugin("a", "3") + "<added/>"] {
         let world = World::new(Lock::Npm);
         committed(&world.path("forge/bravo"), &[("pom.xml", pom(&reviewed))], 100);
         git(&world.path("forge/bravo"), &["tag", "v1.0"]);
@@ -105,5 +105,6 @@ fn a_parent_pom_is_held_if_a_setting_is_removed_or_swapped() {
         pin(&world, "1.0");
         let package = scanned(&world, &["pkg:maven/org.example/bravo@1.0?type=pom"]);
         assert_eq!(package["status"] == "hold" && package["holdEnds"].is_null(), published != reviewed, "{package}");
+        assert_eq!(package.to_string().contains("plugins.added"), published.contains("<added/>"), "{package}");
     }
 }

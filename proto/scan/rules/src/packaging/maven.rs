@@ -139,12 +139,16 @@ impl Declarations for Committed {
 
     /// Only the settings of a parent POM matter, because no other project inherits those of a jar.
     fn unknown_settings(&self, _: &Contents, manifest: &PackageFile) -> BTreeSet<String> {
-        match Pom::parse(manifest.content()).filter(|pom| manifest.path == POM && pom.extension() == "pom") {
+        let parent = Pom::parse(manifest.content()).filter(|pom| manifest.path == POM && pom.extension() == "pom");
+        let Some(parent) = parent else { return BTreeSet::new() };
+        let mut paths = parent.added_settings(&self.own);
+        if self.is_written {
             // A plugin that writes the POM fills in versions and properties, but adds no plugin.
-            Some(parent) if self.is_written => parent.added_plugins(&self.own),
-            Some(parent) => parent.first_changed_setting(&self.own).cloned().into_iter().collect(),
-            None => BTreeSet::new(),
+            paths.retain(|path| path.ends_with("plugin.artifactId"));
+        } else {
+            paths.extend(parent.first_changed_setting(&self.own).cloned());
         }
+        paths
     }
 }
 

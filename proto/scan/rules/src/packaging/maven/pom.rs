@@ -133,10 +133,11 @@ impl Pom {
         self.inherited.get(same).or(committed.inherited.get(same)).map(|(path, _)| path)
     }
 
-    /// Returns the paths of the plugins that `committed` lacks.
-    pub(super) fn added_plugins(&self, committed: &Self) -> BTreeSet<String> {
-        let plugins = self.inherited.iter().filter(|(path, _)| path.ends_with("plugin.artifactId"));
-        plugins.filter(|plugin| !committed.inherited.contains(plugin)).map(|(path, _)| path.clone()).collect()
+    /// Returns the paths of the inherited settings that `committed` has nowhere, apart from the project's own version.
+    pub(super) fn added_settings(&self, committed: &Self) -> BTreeSet<String> {
+        let known: BTreeSet<_> = committed.inherited.iter().collect();
+        let added = self.inherited.iter().filter(|setting| !known.contains(setting));
+        added.filter(|(_, value)| *value != self.own.version).map(|(path, _)| path.clone()).collect()
     }
 }
 
