@@ -1,11 +1,11 @@
 //! Maven releases, whose repository need not list their versions, and which Gradle may install differently than Maven.
 
 use quorate_tests::images::zip;
-use quorate_tests::project::{INJECTED, Lock, Reply, World};
+use quorate_tests::project::{INJECTED, Lock, Reply, World, run};
 use quorate_tests::releases::{committed, git};
 use serde_json::{Value, json};
 
-use crate::scan;
+use crate::{QUORATE, scan};
 
 const FOLDER: &str = "maven/org/example/bravo";
 const CODE: &str = "reviewed();\n";
@@ -87,24 +87,51 @@ fn a_jar_is_checked_unless_its_module_file_sends_gradle_to_another_one() {
     }
 }
 
-#[test]
-fn a_parent_pom_is_held_if_a_setting_is_removed_or_swapped() {
-    let plugin = |name: &str, version: &str| format!("<plugin><artifactId>{name}</artifactId><version>{version}</version></plugin>");
+fn plugin(name: &str, version: &str) -> String {
+    format!("<plugin><artifactId>{name}</artifactId><version>{version}</version></plugin>")
+}
+
+/// Tags a parent POM with the `reviewed` plugins, and publishes one with the `published` plugins.
+fn release_parent(world: &World, version: &str, reviewed: &str, published: &str) {
     let pom = |plugins: &str| {
         format!(
-            "<project><groupId>org.example</groupId><artifactId>bravo</artifactId><version>1.0</version><packaging>pom</packaging>\
+            "<project><groupId>org.example</groupId><artifactId>bravo</artifactId><version>{version}</version><packaging>pom</packaging>\
              <scm><url>https://github.com/example/bravo</url></scm><build><plugins>{plugins}</plugins></build></project>"
         )
     };
+    committed(&world.path("forge/bravo"), &[("pom.xml", pom(reviewed))], 100);
+    git(&world.path("forge/bravo"), &["tag", &format!("v{version}")]);
+    publish(world, version, ".pom", pom(published).into_bytes());
+    pin(world, version);
+}
+
+#[test]
+fn a_parent_pom_is_held_if_a_setting_is_removed_or_swapped() {
     let reviewed = plugin("a", "2") + &plugin("b", "3");
-    for published in [reviewed.clone(), plugin("a", "3") + &plugin("b", "2"), plugin("a", "2"), plugin("a", "3") + "<added/>"] {
+    let reordered = plugin("b", "3") + &plugin("a", "2");
+    for published in [reviewed.clone(), reordered, plugin("a", "3") + &plugin("b", "2"), plugin("a", "2"), plugin("a", "3") + "<added/>"] {
         let world = World::new(Lock::Npm);
-        committed(&world.path("forge/bravo"), &[("pom.xml", pom(&reviewed))], 100);
-        git(&world.path("forge/bravo"), &["tag", "v1.0"]);
-        publish(&world, "1.0", ".pom", pom(&published).into_bytes());
-        pin(&world, "1.0");
+        release_parent(&world, "1.0", &reviewed, &published);
         let package = scanned(&world, &["pkg:maven/org.example/bravo@1.0?type=pom"]);
         assert_eq!(package["status"] == "hold" && package["holdEnds"].is_null(), published != reviewed, "{package}");
-        assert_eq!(package.to_string().contains("plugins.added"), published.contains("<added/>"), "{package}");
+        assert_eq!(package.to_string().contains("plugins/added"), published.contains("<added/>"), "{package}");
+    }
+}
+
+#[test]
+fn a_usual_difference_in_one_plugin_excuses_none_in_another() {
+    let reviewed = plugin("a", "2") + &plugin("b", "3");
+    let usual = plugin("a", "2.1") + &plugin("b", "3");
+    for published in [usual.clone(), plugin("a", "2.1") + &plugin("b", "2"), plugin("a", "2.1")] {
+        let world = World::new(Lock::Npm);
+        release_parent(&world, "1.0", &reviewed, &usual);
+        release_parent(&world, "1.1", &reviewed, &published);
+        let target = "pkg:maven/org.example/bravo@1.1?type=pom";
+        let package = scanned(&world, &[target]);
+        assert_eq!(has_downgrade(&package, "unknown-setting"), published != usual, "{package}");
+
+        let registry = format!("--registry=maven={}/maven/", world.server.url);
+        let (_, diff, notes) = run(world.command(QUORATE).args(["diff", target, &registry]).args(world.locations()));
+        assert!(diff.contains(if published == usual { "checked      pom.xml" } else { "unexplained  pom.xml" }), "{diff}{notes}");
     }
 }

@@ -141,14 +141,10 @@ impl Declarations for Committed {
     fn unknown_settings(&self, _: &Contents, manifest: &PackageFile) -> BTreeSet<String> {
         let parent = Pom::parse(manifest.content()).filter(|pom| manifest.path == POM && pom.extension() == "pom");
         let Some(parent) = parent else { return BTreeSet::new() };
-        let mut paths = parent.added_settings(&self.own);
-        if self.is_written {
-            // A plugin that writes the POM fills in versions and properties, but adds no plugin.
-            paths.retain(|path| path.ends_with("plugin.artifactId"));
-        } else {
-            paths.extend(parent.first_changed_setting(&self.own).cloned());
-        }
-        paths
+        let mut keys = parent.inherited.differing(&self.own.inherited, [&parent.own.version, &self.own.own.version]);
+        // A plugin that writes the POM fills in versions and properties, but adds no plugin.
+        keys.retain(|key| !self.is_written || parent.inherited.may_name_plugin(key));
+        keys
     }
 }
 

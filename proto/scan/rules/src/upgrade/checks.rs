@@ -41,6 +41,8 @@ struct FileCheck {
     undeclared: Vec<Field>,
     /// For a manifest, the keys of the settings that differ from the commit.
     differing_settings: BTreeSet<String>,
+    /// Whether the manifest differs from the commit in a setting that is not known to be harmless.
+    has_unknown_setting: bool,
 }
 
 /// The final result for a package, from a source comparison or from a rebuild.
@@ -141,6 +143,11 @@ impl FileChecks {
             check.origin = FileOrigin::Unexplained;
         }
         for signal in account.track_record.iter().flat_map(|record| &record.departures) {
+            if signal.kind == DepartureKind::UnknownSetting {
+                for check in self.listed.values_mut().filter(|check| check.has_unknown_setting) {
+                    check.origin = FileOrigin::Unexplained;
+                }
+            }
             let origin = match signal.kind {
                 DepartureKind::AmbiguousArchive | DepartureKind::UnknownSetting => FileOrigin::Unexplained,
                 DepartureKind::RemovedMember => FileOrigin::Incomplete,
@@ -229,6 +236,7 @@ impl Checker<'_> {
         let undeclared: Vec<_> = file.fields().iter().filter(|_| is_rewritten_manifest).filter(is_undeclared).cloned().collect();
         let declarations = is_rewritten_manifest.then(|| tree.declarations(packer)).flatten();
         let differing_settings = declarations.map(|parsed| parsed.differing_settings(published, file)).unwrap_or_default();
+        let has_unknown_setting = declarations.is_some_and(|parsed| !parsed.unknown_settings(published, file).is_empty());
         let committed = tree.originals.get(&file.path).cloned().flatten();
 
         let origin = match &file.role {
@@ -240,7 +248,7 @@ impl Checker<'_> {
             _ if self.commit.is_some() && self.evidence.only_states_the_version(file, self.commit) => FileOrigin::Version,
             _ => self.unchecked_origin(place, file),
         };
-        FileCheck { origin, path: file.path.clone(), committed, undeclared, differing_settings }
+        FileCheck { origin, path: file.path.clone(), committed, undeclared, differing_settings, has_unknown_setting }
     }
 
     /// Returns whether the release's commit contains the file. Code must also be at its own path, because its path decides which

@@ -1,18 +1,19 @@
 //! Parses a Maven POM on its own, without resolving parent POMs. Does no I/O.
 
-use std::collections::{BTreeMap, BTreeSet};
+mod inherited;
+
+use std::collections::BTreeMap;
 
 use quorate_proto::account::Effect;
 use roxmltree::{Document, Node, ParsingOptions};
 
 use crate::contents::Field;
+use inherited::Inherited;
 
 /// The file name of a POM in a source tree.
 pub const POM: &str = "pom.xml";
 /// The size of the largest POM that is read, in bytes.
 pub const POM_BYTES_MAX: u64 = 4 << 20;
-/// The deepest element whose setting is compared. The elements above it are compared too, so nothing can be added unseen.
-const PATH_DEPTH_MAX: usize = 32;
 /// The file names of Gradle build scripts.
 pub const GRADLE: [&str; 2] = ["build.gradle", "build.gradle.kts"];
 
@@ -59,8 +60,8 @@ pub struct Pom {
     pub parent: Option<Coordinates>,
     packaging: String,
     has_gradle_module: bool,
-    /// The settings that a child project inherits, each as the path of its element and its value, in the file's order.
-    inherited: Vec<(String, String)>,
+    /// The settings that a child project inherits. Only a parent POM has any.
+    pub(super) inherited: Inherited,
     /// The URLs in `<scm>`, followed by the project's home page.
     pub addresses: Vec<String>,
     /// The properties that the POM defines, plus `project.groupId`, `project.artifactId` and `project.version`.
@@ -100,7 +101,7 @@ impl Pom {
         Some(Self {
             packaging: text_of(project, "packaging"),
             has_gradle_module: text.contains("published-with-gradle-metadata"),
-            inherited: project.descendants().filter_map(inherited).collect(),
+            inherited: if text_of(project, "packaging") == "pom" { Inherited::of(project) } else { Inherited::default() },
             addresses: scm.chain([text_of(project, "url")]).map(|text| filled(&text, &properties)).collect(),
             profiles: profiles().map(|profile| text_of(profile, "id")).collect(),
             modules: modules.map(content).collect(),
@@ -121,24 +122,6 @@ impl Pom {
     pub fn extension(&self) -> &str {
         if ["pom", "war", "ear", "aar"].contains(&&*self.packaging) { &self.packaging } else { "jar" }
     }
-
-    /// Returns the path of the first inherited setting that differs from `committed`, other than by the project's own version.
-    ///
-    /// The order counts, because it says to which plugin or dependency a value belongs.
-    pub(super) fn first_changed_setting<'p>(&'p self, committed: &'p Self) -> Option<&'p String> {
-        let is_same = |((path, value), (other_path, other)): &(&(String, String), &(String, String))| {
-            path == other_path && (value == other || (*value == self.own.version && *other == committed.own.version))
-        };
-        let same = self.inherited.iter().zip(&committed.inherited).take_while(is_same).count();
-        self.inherited.get(same).or(committed.inherited.get(same)).map(|(path, _)| path)
-    }
-
-    /// Returns the paths of the inherited settings that `committed` has nowhere, apart from the project's own version.
-    pub(super) fn added_settings(&self, committed: &Self) -> BTreeSet<String> {
-        let known: BTreeSet<_> = committed.inherited.iter().collect();
-        let added = self.inherited.iter().filter(|setting| !known.contains(setting));
-        added.filter(|(_, value)| *value != self.own.version).map(|(path, _)| path.clone()).collect()
-    }
 }
 
 /// Returns whether `text` could equal `value`, if each `${property}` in `text` may have any value.
@@ -156,16 +139,6 @@ pub fn filled(text: &str, properties: &BTreeMap<String, String>) -> String {
         let known = piece.split_once('}').and_then(|(name, rest)| Some((properties.get(name).filter(|_| all.len() < 1000)?, rest)));
         known.map_or_else(|| format!("{all}${{{piece}"), |(value, rest)| format!("{all}{value}{rest}"))
     })
-}
-
-/// Returns the path and the value of an element that can decide what the build of a child project runs.
-fn inherited(node: Node) -> Option<(String, String)> {
-    let mut path: Vec<_> = node.ancestors().take(PATH_DEPTH_MAX).filter(Node::is_element).map(|above| above.tag_name().name()).collect();
-    path.reverse();
-    let sections = ["build", "dependencyManagement", "pluginRepositories", "properties", "reporting"];
-    let attributes = node.attributes().flat_map(|attribute| [" ", attribute.name(), "=", attribute.value()]);
-    (node.is_element() && sections.iter().any(|section| path.contains(section)))
-        .then(|| (path.join("."), content(node) + &attributes.collect::<String>()))
 }
 
 /// Returns the field for an XML element that makes users fetch something: a parent, a dependency, a relocation or an extra repository.
