@@ -58,6 +58,15 @@ pub enum Observations<'a> {
     UncomparedPrivate,
     /// A package that comes from this repository or from none, although the version that the project had pinned names another one.
     LeftPinnedRepository(Option<&'a str>),
+    /// A package with a release from another owner's repository, in a registry that does not show which release came first.
+    DisputedRepository {
+        /// The repository of the release that is being checked.
+        url: &'a str,
+        /// The version of the other release.
+        version: &'a str,
+        /// Whether the package is private, so that nobody else would notice a hijack during a cooldown.
+        is_private: bool,
+    },
     /// A package that was added to its release later, with other code than the file of this name, which it can replace.
     LateFile(&'a str),
     /// A version of a Go module.
@@ -83,6 +92,11 @@ pub fn detect(observations: Observations<'_>) -> TrackRecord {
         Observations::LeftPinnedRepository(None) => TrackRecord::of(None, vec![Departure::new(Weight::Notable, DepartureKind::NoCommit)]),
         Observations::LeftPinnedRepository(Some(url)) => {
             TrackRecord::of(None, vec![Departure::new(Weight::Notable, DepartureKind::NewRepository).about(url)])
+        }
+        Observations::DisputedRepository { url, version, is_private } => {
+            let weight = if is_private { Weight::Downgraded } else { Weight::Notable };
+            let subject = format!("{url}, unless version {version}, which names another owner's, was uploaded later");
+            TrackRecord::of(None, vec![Departure::new(weight, DepartureKind::NewRepository).about(&subject)])
         }
         Observations::LateFile(replaced) => {
             TrackRecord::of(None, vec![Departure::new(Weight::Notable, DepartureKind::LateFile).about(replaced)])

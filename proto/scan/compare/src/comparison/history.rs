@@ -10,6 +10,7 @@ mod earlier;
 mod moves;
 mod prefetch;
 mod rerelease;
+mod rivals;
 
 use std::sync::Arc;
 use std::time::SystemTime;
@@ -54,6 +55,8 @@ pub(super) struct ReleaseHistory {
     pub(super) releases: ReleaseList<Box<dyn ListedFile>>,
     /// An earlier release that this machine has checked and stored, so that it is known even if the registry no longer lists it.
     remembered: Option<PreviousRelease>,
+    /// The repository of that release. Without upload times, it may be that of any stored release, even of the one being checked.
+    remembered_repository: Option<String>,
     /// Whether no release is known to be earlier, even if this one is compared with a higher version.
     pub(super) may_be_first: bool,
     /// The URLs of the repositories that are trusted as the package's own because older releases name them, in search order.
@@ -110,6 +113,7 @@ impl ReleaseHistory {
         }
         // A read error must not be ignored, because without the remembered release the package could look as if it had no history.
         let remembered = context.memory.read().map_err(InspectError::disk("reading the remembered release"))?;
+        let stored_repository = remembered.as_ref().map(|known| known.repository.clone());
         let remembered = remembered.filter(|known| {
             let is_beside = Some(&*known.version) == release.package.version() && releases.others.iter().any(|other| other.order.is_eq());
             // A POM and the jars beside it have different content, so one says nothing about the others.
@@ -136,6 +140,7 @@ impl ReleaseHistory {
             artifact: artifact.clone(),
             depth,
             releases,
+            remembered_repository: stored_repository.filter(|_| remembered.is_some() || at.is_none()),
             remembered,
             established: Vec::new(),
             is_only_linked: false,
@@ -339,10 +344,11 @@ impl ReleaseHistory {
     ///
     /// Returns only the main repositories: that of the stored release, and the first URL of each older release that was read.
     async fn establish(&mut self) -> Result<Vec<String>, InspectError> {
-        let mut established: Vec<String> = self.remembered.iter().map(|known| known.repository.clone()).collect();
+        let mut established: Vec<String> = self.remembered_repository.iter().cloned().collect();
         let mut foremost = established.clone();
         let mut unlisted = None;
-        for founder in self.founders() {
+        // Without upload times, only the pinned release is known to be older, because a low version can be uploaded at any time.
+        for founder in self.pinned().filter(|_| self.at().is_none()).into_iter().chain(self.founders()) {
             let is_young = founder.published_at.zip(self.at()).is_some_and(|(own, at)| at < own.plus(ESTABLISHED));
             let Some(founder) = self.download(founder).await? else { continue };
             if established.is_empty() && unlisted.is_none() && founder.registry.repositories().is_empty() {

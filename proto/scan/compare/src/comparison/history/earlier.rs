@@ -10,10 +10,10 @@ use quorate_rules::releases::{ONE_UPLOAD, has_same_code};
 use quorate_rules::signals::package::source::Prereleases;
 use quorate_rules::signals::settled::has_new_script;
 
-use super::{Listing, ReleaseHistory, has, owner};
+use super::{Listing, ReleaseHistory, has};
 use crate::comparison::contents_of;
 use crate::comparison::context::Context;
-use crate::comparison::locate::{Located, Rewrite};
+use crate::comparison::locate::Rewrite;
 use crate::error::{InspectError, answered};
 use crate::git::Wanted;
 use crate::memory::PreviousRelease;
@@ -65,23 +65,16 @@ impl ReleaseHistory {
         Ok(found.filter(|one| one.tie == CommitMatch::Versioned || nearest.tie == CommitMatch::Nearest).collect())
     }
 
-    /// Returns the release that the user's project had pinned, if its version is lower than `previous`.
-    pub(crate) fn pinned_before(&self, previous: &str) -> Option<&Listing> {
+    /// Returns the release that the user's project had pinned.
+    pub(super) fn pinned(&self) -> Option<&Listing> {
         let order = self.artifact.release.package.version_order();
-        let pinned = self.context.pinned.as_deref().filter(|pinned| list_order(order, pinned, previous).is_lt())?;
+        let pinned = self.context.pinned.as_deref()?;
         self.releases.others.iter().find(|other| list_order(order, &other.version, pinned).is_eq())
     }
 
-    /// Returns whether the `pinned` release names a repository, and the one that was `located` is neither of its owner nor its new home.
-    pub(crate) async fn has_left_repository_of(&self, pinned: &Listing, located: &Located) -> Result<bool, InspectError> {
-        let Some(pinned) = self.download(pinned).await? else { return Ok(false) };
-        let named = pinned.registry.repositories();
-        let Some(first) = named.first() else { return Ok(false) };
-        let Some(own) = located.candidates.first().map(|own| &own.source.uri) else { return Ok(self.named().is_empty()) };
-        if named.iter().any(|old| owner(old).eq_ignore_ascii_case(owner(own))) {
-            return Ok(false);
-        }
-        Ok(!self.shows_move(first, own, located).await?)
+    /// Returns the pinned release, if its version is lower than `previous`.
+    pub(crate) fn pinned_before(&self, previous: &str) -> Option<&Listing> {
+        self.pinned().filter(|pinned| list_order(self.artifact.release.package.version_order(), &pinned.version, previous).is_lt())
     }
 
     /// Returns a much older release, if it lacks a script that `published` runs at installation or start-up.

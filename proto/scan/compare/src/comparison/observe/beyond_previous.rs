@@ -37,7 +37,16 @@ impl Package<'_> {
             found.extend(Box::pin(self.signals_since_pin(previous)).await?);
             found.extend(Box::pin(self.scripts_from_other_branch(previous)).await?);
         }
+        found.extend(Box::pin(self.disputed_repository()).await?);
         Ok(found)
+    }
+
+    async fn disputed_repository(&self) -> Result<Vec<Departure>, InspectError> {
+        let SourceComparison { artifact, history, located, .. } = self.comparison;
+        let Some(url) = located.candidates.first().map(|own| &own.source.uri) else { return Ok(Vec::new()) };
+        let Some(rival) = history.rival(url, located).await? else { return Ok(Vec::new()) };
+        let is_private = quorate_registries::private::is_own(&artifact.release.package);
+        Ok(detect(Observations::DisputedRepository { url, version: &rival.version, is_private }).departures)
     }
 
     async fn signals_of_its_own(&self, has_previous_commit: bool) -> Result<Vec<Departure>, InspectError> {
