@@ -6,9 +6,10 @@ from functools import partial
 from pathlib import Path
 from urllib.parse import urljoin
 
-from company import Company, wait_for
+from company import PASSWORD, Company, wait_for, write
 from laptop import AFTER_COOLDOWN
 from releases import HIJACKED, HONEST, PACKAGES, PRIVATE, PUBLIC
+from unusual import MAVEN, publish_parents
 
 COORDINATOR = "http://127.0.0.1:8080"
 GATE = "http://127.0.0.1:8620"
@@ -58,6 +59,7 @@ def check_node(company: Company, project: Path) -> None:
     private = f"pkg:pypi/corpbilling@{HONEST}"
     company.run(f"quorate-coordinator watch add {private} {config}", company.root)
     wait_for("/readyz to name the entry", lambda: "private names" in company.run(f"curl -sS http://{MONITORING}/readyz").stdout)
+    check_gradle_modules(company, project)
     check_gate(company, project)
     assert_only_public(company.run("quorate-node feed --dir node/data").stdout)
     assert not has_logged("corpbilling")
@@ -74,7 +76,7 @@ def check_node(company: Company, project: Path) -> None:
 
 
 def check_gate(company: Company, project: Path) -> None:
-    command = f"env -C {project} quorate gate --policy {company.root}/node/policy.toml --server {COORDINATOR}"
+    command = gate_command(company, project)
     gate = company.start("gate", command, 8620)
     for package in PACKAGES:
         page = f"npm/{package.name}" if package.kind == "npm" else f"pypi/simple/{package.name}/"
@@ -86,6 +88,27 @@ def check_gate(company: Company, project: Path) -> None:
     gate = company.start("gate", f"timeout 600 {AFTER_COOLDOWN} {command}", 8620)
     assert_private_downloads(company, honest=None)
     gate.terminate()
+
+
+def check_gradle_modules(company: Company, project: Path) -> None:
+    """Requires that the gate holds a module file that sends Gradle to another jar, although its POM is honest."""
+    directory = company.root / "gradle"
+    table = f'[[private]]\npackages = ["maven:example.corp"]\nregistry = "{MAVEN}"\n'
+    write(directory, {"quorate.toml": (project / "quorate.toml").read_text() + table})
+    gate = company.start("gate", gate_command(company, directory), 8620)
+    for name, files, expected in (("plain", [], "200 OK"), ("diverted", [{"url": "other.jar"}], "differs from its POM: other.jar")):
+        publish_parents(company, name)
+        path = f"example/corp/{name}/1.0.0/{name}-1.0.0.module"
+        write(directory, {"module": json.dumps({"variants": [{"files": files}]})})
+        company.run(f"curl -fsS -u dev:{PASSWORD} --upload-file module {MAVEN}/{path}", directory)
+        answer = company.run(f"curl -sSi {GATE}/maven/{path}").stdout
+        assert expected in answer, answer
+    gate.terminate()
+    gate.wait()
+
+
+def gate_command(company: Company, project: Path) -> str:
+    return f"env -C {project} quorate gate --policy {company.root}/node/policy.toml --server {COORDINATOR}"
 
 
 def assert_private_downloads(company: Company, honest: str | None) -> None:

@@ -33,6 +33,7 @@ pub(crate) struct Answers {
     recent: Mutex<HashMap<Purl, Recent>>,
     /// The last list of signed advisories. It does not expire.
     advisories: Mutex<Arc<Advisories>>,
+    advisories_added_at: Mutex<Option<Instant>>,
     /// Has all of them, also after a restart.
     cache: Cache,
     /// Answers under another policy say nothing, unless only the rules of the gate or the cooldowns differ.
@@ -61,7 +62,7 @@ impl Answers {
         let kept = policy.find_stored(|digest| cache.own_derived_bytes(&advisories_name(digest)));
         let kept = kept.and_then(|bytes| serde_json::from_slice::<Vec<Notice>>(&bytes).ok());
         let advisories = Mutex::new(Arc::new(kept.into_iter().flatten().collect()));
-        Self { recent: Mutex::default(), advisories, cache, basis: policy.basis(), policy }
+        Self { recent: Mutex::default(), advisories, advisories_added_at: Mutex::default(), cache, basis: policy.basis(), policy }
     }
 
     /// Returns the answers for another policy. They include the stored ones only if those hold under that policy too.
@@ -79,6 +80,19 @@ impl Answers {
             self.store_advisories(&advisories);
         }
         *held = advisories;
+    }
+
+    /// Adds the advisories that another command or policy has `verified`. They are read once a minute, because that checks each signature.
+    pub(crate) fn add_advisories(&self, verified: impl FnOnce() -> Advisories) {
+        let mut added_at = self.advisories_added_at.lock().unwrap_or_else(PoisonError::into_inner);
+        if added_at.is_some_and(|at| at.elapsed() < FRESH) {
+            return;
+        }
+        let verified = verified();
+        let mut held = self.advisories.lock().unwrap_or_else(PoisonError::into_inner);
+        Arc::make_mut(&mut held).merge(verified);
+        self.store_advisories(&held);
+        *added_at = Some(Instant::now());
     }
 
     /// Writes the advisories again if trimming the cache has removed them. Answers that outlive them would let their files pass.

@@ -8,6 +8,7 @@ use std::time::Duration;
 use axum::body::{Body, Bytes};
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::Response;
+use futures::future::{BoxFuture, Shared};
 use futures::stream;
 use quorate_proto::Digest;
 use tokio::task::spawn_blocking;
@@ -29,8 +30,8 @@ const WAIT_MAX: Duration = Duration::from_secs(5);
 
 const UNFINISHED: &str = "the gate stopped during the download: try again";
 
-/// Gives the reason why the file with this digest may not be sent.
-pub(crate) type Check = Box<dyn Fn(Digest) -> Option<String> + Send + Sync>;
+/// Says why the file may not be sent. It is awaited once the file is whole.
+pub(crate) type Check = Shared<BoxFuture<'static, Option<Stop>>>;
 
 /// Why a file is not sent.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -87,27 +88,26 @@ pub(crate) async fn deliver(
 
 /// Waits for the end of a download, and returns the file's digest if it has arrived intact.
 pub(crate) async fn final_digest(flow: &mut Flow) -> Option<Digest> {
-    match *flow.progress.wait_for(|progress| !matches!(progress, Progress::Arriving(_))).await.ok()? {
-        Progress::Whole { digest, .. } => Some(digest),
-        _ => None,
-    }
+    if let Progress::Whole { digest, .. } = end_of(flow).await { Some(digest) } else { None }
+}
+
+async fn end_of(flow: &mut Flow) -> Progress {
+    let ended = flow.progress.wait_for(|progress| !matches!(progress, Progress::Arriving(_))).await;
+    ended.map_or_else(|_| Progress::Failed(UNFINISHED.to_owned()), |progress| progress.clone())
 }
 
 /// Waits until the file is whole, and returns its size.
 async fn whole(flow: &mut Flow, check: &Check) -> Result<u64, Stop> {
-    let ended = flow.progress.wait_for(|progress| !matches!(progress, Progress::Arriving(_))).await;
-    ended.map_or(Err(Stop::Failed(UNFINISHED.to_owned())), |progress| sendable(&progress, check).map(|(_, size_bytes)| size_bytes))
+    sendable(end_of(flow).await, check).await
 }
 
-/// Where the part ends that may be sent, and the size of the file as far as it is there.
-fn sendable(progress: &Progress, check: &Check) -> Result<(u64, u64), Stop> {
+/// Returns where the part ends that may be sent.
+async fn sendable(progress: Progress, check: &Check) -> Result<u64, Stop> {
     match progress {
-        Progress::Arriving(there) => Ok((there.saturating_sub(TAIL_BYTES), *there)),
-        Progress::Whole { digest, size_bytes } => {
-            check(*digest).map_or(Ok((*size_bytes, *size_bytes)), |reason| Err(Stop::Refused(reason)))
-        }
-        Progress::Wrong(reason) => Err(Stop::Refused(reason.clone())),
-        Progress::Failed(reason) => Err(Stop::Failed(reason.clone())),
+        Progress::Arriving(there) => Ok(there.saturating_sub(TAIL_BYTES)),
+        Progress::Whole { size_bytes, .. } => check.clone().await.map_or(Ok(size_bytes), Err),
+        Progress::Wrong(reason) => Err(Stop::Refused(reason)),
+        Progress::Failed(reason) => Err(Stop::Failed(reason)),
     }
 }
 
@@ -153,7 +153,8 @@ impl<F> Sending<F> {
     /// Waits until more than what was sent may be sent, and returns where that ends.
     async fn allowed(&mut self) -> Result<u64, Stop> {
         loop {
-            let (end, _) = sendable(&self.flow.progress.borrow_and_update(), &self.check)?;
+            let progress = self.flow.progress.borrow_and_update().clone();
+            let end = sendable(progress, &self.check).await?;
             if end > self.rest.start {
                 return Ok(end);
             }

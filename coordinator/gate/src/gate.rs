@@ -12,7 +12,7 @@ use axum::body::Body;
 use axum::http::{HeaderMap, header};
 use axum::response::Response;
 use futures::future::{BoxFuture, Either, join, ready, select, try_join_all};
-use futures::stream;
+use futures::{FutureExt as _, stream};
 use quorate_proto::{Digest, Purl, Timestamp};
 use quorate_registries::cache::{Cache, Currency, Reuse};
 use quorate_registries::{Http, private};
@@ -28,9 +28,9 @@ use url::Url;
 
 use crate::answers::Answers;
 use crate::clock::now;
-use crate::decide::{Action, Decision, Offer, decide_under, decide_with, refuse_description};
-use crate::deliver::{Check, Stop, deliver, final_digest};
-use crate::files::{Files, Origin};
+use crate::decide::{Action, Decision, Offer, decide_under, refuse_description};
+use crate::deliver::{Stop, deliver, final_digest};
+use crate::files::{Files, Flow, Origin};
 use crate::index::answer;
 use crate::journal::{Journal, Line};
 use crate::judge::{Away, Judge};
@@ -168,12 +168,18 @@ impl Gate {
     }
 
     /// Answers with a file, or with the reason why it is refused.
-    pub(crate) async fn file(&self, offer: Offer, origin: Origin, asked: Asked) -> Response {
+    pub(crate) async fn file(self: &Arc<Self>, offer: Offer, origin: Origin, asked: Asked) -> Response {
         self.file_made_at(None, offer, origin, asked).await
     }
 
     /// The same for a file whose author chose the time `made_at`. A registry that only repeats this time says nothing about its age.
-    pub(crate) async fn file_made_at(&self, made_at: Option<Timestamp>, mut offer: Offer, origin: Origin, asked: Asked) -> Response {
+    pub(crate) async fn file_made_at(
+        self: &Arc<Self>,
+        made_at: Option<Timestamp>,
+        mut offer: Offer,
+        origin: Origin,
+        asked: Asked,
+    ) -> Response {
         let is_own = |changed_at: &Timestamp| made_at.is_none_or(|made_at| *changed_at > made_at);
         if let Some(reason) = self.files.spoilt(&origin.url) {
             return refused(&reason);
@@ -204,7 +210,7 @@ impl Gate {
             }
             (self.decide(&offer, Some(&origin.url)).await, Some(flow))
         };
-        let check = self.check(offer.clone(), decision.clone());
+        let decided = offer.clone();
         let (journal, package) = (Arc::clone(&self.journal), offer.package.clone());
         let (files, url, client) = (self.files.clone(), origin.url.clone(), asked.client());
         let write = move |decision: &Decision| journal.write(Line::new(&offer, decision, client.clone(), now()));
@@ -224,6 +230,7 @@ impl Gate {
                 write(&Decision::new(Action::Block, reason.to_owned()));
             }
         };
+        let check = Arc::clone(self).check(decided, decision.clone(), flow.clone()).boxed().shared();
         match deliver(flow, check, &asked.headers, refuse.clone()).await {
             Ok(response) => {
                 write(&decision);
@@ -240,7 +247,7 @@ impl Gate {
     /// Answers with a file in which nothing is installed, such as an index that names its files by their digests.
     pub(crate) async fn unjudged(&self, origin: &Origin, asked: &Asked) -> Response {
         match self.files.open(origin).await {
-            Ok(flow) => deliver(flow, Box::new(|_| None), &asked.headers, |_| ())
+            Ok(flow) => deliver(flow, ready(None).boxed().shared(), &asked.headers, |_| ())
                 .await
                 .unwrap_or_else(|(Stop::Refused(reason) | Stop::Failed(reason))| failed(&reason)),
             Err(error) => unavailable(&error),
@@ -286,7 +293,7 @@ impl Gate {
         // A description without a verdict passes, so it also passes while nobody answers.
         let mut refusal = refuse_description(&self.rules, self.tolerance(), &offer, &self.against(&offer), &known.unwrap_or_default());
         if refusal.is_none() && is_private && self.rules.exception_for(&offer.package, now()).is_none() {
-            refusal = self.scans.refuse_description(&offer).await;
+            refusal = self.scans.refuse_description(&offer, &bytes, url, &self.http).await;
         }
         if let Some(decision) = refusal {
             let decision = decision.under(self.rules.mode);
@@ -298,19 +305,19 @@ impl Gate {
         answer(&asked.headers, "application/octet-stream", bytes.to_vec())
     }
 
-    /// The check of the downloaded bytes. Some registries name no SHA-256, so an advisory against a digest is found only then.
-    fn check(&self, offer: Offer, decision: Decision) -> Check {
-        let (policy, advisories) = (Arc::clone(&self.policy), self.answers.advisories());
-        Box::new(move |digest| {
-            let offer = Offer { digest: Some(digest), ..offer.clone() };
-            let against = advisories.against(&policy, offer.question());
-            if against.is_empty() {
-                return decision.refuses(digest);
-            }
-            let rules = policy.gate();
-            let advised = decide_with(&rules, &offer, &against, Ok(&[]), now()).under(rules.mode);
-            (!advised.passes()).then_some(advised.reason)
-        })
+    /// Checks the downloaded bytes. Some registries name no SHA-256, so what is known about that digest can be found only now.
+    async fn check(self: Arc<Self>, offer: Offer, decision: Decision, mut flow: Flow) -> Option<Stop> {
+        let digest = final_digest(&mut flow).await?;
+        let other_bytes = decision.refuses(digest).map(Stop::Refused);
+        if offer.digest == Some(digest) {
+            return other_bytes;
+        }
+        let by_digest = self.decide(&Offer { digest: Some(digest), ..offer }, None).await;
+        match by_digest.action {
+            Action::Block => Some(Stop::Refused(by_digest.reason)),
+            // A hold may end, so it must not spoil the file. The client's next attempt is decided by the digest from the start.
+            _ => other_bytes.or((!by_digest.passes()).then_some(Stop::Failed(by_digest.reason))),
+        }
     }
 
     fn tolerance(&self) -> Tolerance<'_> {
@@ -325,8 +332,8 @@ impl Gate {
     async fn ask<T>(&self, question: impl Future<Output = Result<T, Away>>) -> Result<T, Away> {
         let advised = async { self.judge.advisories().await.map(|advisories| self.answers.keep_advisories(advisories)) };
         let late = |_| Away(format!("nobody has answered within {} seconds: try again", JUDGE_MAX.as_secs()));
-        let (advised, answer) = timeout(JUDGE_MAX, join(advised, question)).await.map_err(late)?;
-        advised.and(answer)
+        let answer = timeout(JUDGE_MAX, join(advised, question)).await.map_err(late).and_then(|(advised, answer)| advised.and(answer));
+        answer.inspect_err(|_| self.answers.add_advisories(|| self.judge.kept_advisories()))
     }
 
     /// Decides about a file, which the registry has at `address`.

@@ -65,6 +65,11 @@ pub trait Judge: Send + Sync + 'static {
         None
     }
 
+    /// Returns the advisories that were verified earlier, under any policy. It asks nobody.
+    fn kept_advisories(&self) -> Advisories {
+        Advisories::default()
+    }
+
     /// What people should know about the answers, such as that they come from an old pack.
     fn warnings(&self) -> Vec<String> {
         Vec::new()

@@ -2,6 +2,8 @@
 //!
 //! Each scan is a process of its own, so that it reads the company's settings and tokens exactly as a developer's scan does.
 
+mod gradle;
+
 use std::collections::HashMap;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
@@ -12,6 +14,7 @@ use anyhow::Context as _;
 use futures::FutureExt as _;
 use futures::future::{BoxFuture, Shared};
 use quorate_proto::{PackageType, Purl, Timestamp};
+use quorate_registries::Http;
 use quorate_registries::private::covers;
 use quorate_tally::policy::GateRules;
 use serde::Deserialize;
@@ -19,6 +22,7 @@ use serde_json::json;
 use tokio::io::AsyncWriteExt as _;
 use tokio::process::Command;
 use tokio::sync::Semaphore;
+use url::Url;
 
 use crate::answers::FRESH;
 use crate::decide::{Action, Decision, Offer};
@@ -75,9 +79,14 @@ impl Scans {
         self.row_of(offer).await.decision()
     }
 
-    /// Returns why a file that only describes a release is refused.
-    pub(crate) async fn refuse_description(self: &Arc<Self>, offer: &Offer) -> Option<Decision> {
-        self.row_of(offer).await.refusal_of_description()
+    /// Returns why a file that only describes a release is refused. The registry has its `content` at `url`.
+    pub(crate) async fn refuse_description(self: &Arc<Self>, offer: &Offer, content: &[u8], url: &Url, http: &Http) -> Option<Decision> {
+        let row = self.row_of(offer).await;
+        let needs_pom = extension_of(offer) == "module" && row.status != "skipped";
+        match row.refusal_of_description() {
+            None if needs_pom => gradle::refuse_module(&offer.package, content, url, http).await,
+            refusal => refusal,
+        }
     }
 
     async fn row_of(self: &Arc<Self>, offer: &Offer) -> Row {
@@ -148,7 +157,7 @@ pub(crate) fn command_for(line: &Line) -> Option<String> {
 
 /// Returns an SBOM that pins the file, so that the scan cannot pass other bytes than those that the gate has.
 fn sbom_of(offer: &Offer) -> String {
-    // A scan of a Go module covers its `.mod` file. Gradle's module file follows the POM.
+    // A scan of a Go module covers its `.mod` file. Gradle's module file is compared with the POM.
     let digest = match (offer.package.kind(), extension_of(offer)) {
         (Some(PackageType::Golang), "mod") | (Some(PackageType::Maven), "module") => None,
         _ => offer.digest,

@@ -121,6 +121,10 @@ impl Judge for Verdicts {
         (known.conclusions.iter().any(is_lasting) || !known.compared.is_empty()).then_some(known)
     }
 
+    fn kept_advisories(&self) -> Advisories {
+        if let Source::Server(verifier) = &self.0 { verifier.kept_advisories() } else { Advisories::default() }
+    }
+
     fn warnings(&self) -> Vec<String> {
         if let Source::Pack(file) = &self.0 { file.newest().notes() } else { Vec::new() }
     }

@@ -75,6 +75,15 @@ impl Advisories {
         self.signed.values().flatten()
     }
 
+    /// Adds those of the `other` advisories that are missing.
+    pub fn merge(&mut self, other: Self) {
+        for (key, mut notices) in other.signed {
+            let own = self.signed.entry(key).or_default();
+            notices.retain(|notice| !own.contains(notice));
+            own.extend(notices);
+        }
+    }
+
     /// The advisories that block a file, sorted by id. A package without a version is blocked by those against all its versions.
     pub fn against(&self, policy: &Policy, Question { package, file, digest }: Question<'_>) -> Vec<Notice> {
         let rules = package.map(|package| policy.rules_for(package)).or(policy.rules().last());

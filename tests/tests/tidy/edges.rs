@@ -150,6 +150,7 @@ pub(crate) const EDGES: &[(&str, &[&str])] = &[
             "quorate-tally",
             "quorate-listen",
             "quorate-registries",
+            "quorate-rules",
             "quorate-verify",
         ],
     ),

@@ -233,3 +233,17 @@ fn no_node_is_asked_to_rebuild_a_private_release() {
     let (status, text) = Gate::start_with(&network, &registry, &["--server", &network.server, "--node=."]).file("fresh");
     assert!(status.contains("HOLD") && String::from_utf8_lossy(&text).contains("not asked to rebuild"), "{status}");
 }
+
+#[test]
+fn known_bad_bytes_are_refused_at_their_first_download_although_no_index_names_their_digest() {
+    let network = network();
+    let policy = std::fs::read_to_string(network.world.path("policy.toml")).expect("written").replace("version = 1", "version = 3");
+    network.world.file("policy.toml", format!("{policy}\n[gate]\nunknown = 'warn'\n").as_bytes());
+    let path = |name: &str| format!("/maven/org/example/{name}/1/{name}-1.jar");
+    let registry = serve(["evil", "other"].map(|name| (path(name), Reply::Bytes(name.into()))).into());
+    let gate = Gate::start_with(&network, &registry, &["--server", &network.server, &format!("--registry=maven={registry}/maven/")]);
+    for (name, expected) in [("evil", "403 quorate: FAIL"), ("other", " 200 ")] {
+        let (status, _) = gate.get(&path(name));
+        assert!(status.contains(expected), "{status}");
+    }
+}

@@ -3,6 +3,7 @@
 use quorate_tests::{Member, different};
 
 use crate::advise::{key_file, network};
+use crate::gate::{Gate, registry};
 use crate::network::Network;
 use crate::world::World;
 
@@ -37,4 +38,17 @@ fn an_omitted_advisory_counts_until_its_signer_retracts_it() {
     declare(&["retraction"]);
     network.until(&["verify", "pkg:pypi/other@1"], |ran| ran.code == 3);
     assert_eq!(codes(), [3, 3]);
+}
+
+#[test]
+fn during_an_outage_the_gate_uses_an_advisory_that_another_command_has_verified() {
+    let mut network = network();
+    let registry = registry();
+    assert!(Gate::start(&network, &registry).file("unheard").0.contains(" 200 "));
+    let key = key_file(&network, 60);
+    network.ask(&["declare", "advisory", "--package=pkg:pypi/unheard@1.0", "--id=A-1", "--reason=a test", "--key", &key]);
+    network.until(&["verify", "pkg:pypi/unheard@1.0"], |ran| ran.code == 1);
+    network.stop();
+    let (status, _) = Gate::start(&network, &registry).file("unheard");
+    assert!(status.contains("FAIL") && status.contains("A-1"), "{status}");
 }
