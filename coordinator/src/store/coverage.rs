@@ -40,7 +40,7 @@ pub(crate) struct Coverage {
     /// Whether there were too many reports, so that the earliest uploads are missing.
     pub(crate) truncated: bool,
     /// The operators that have fallen behind, by name, each with the median delay of its latest comparisons in seconds. There is no
-    /// delay if an operator has reported none of the releases, as happens when it is over a day behind.
+    /// delay if an operator has only reported fewer releases than the others. An overloaded node compares the newest first, so it looks quick.
     #[serde(skip)]
     pub(crate) behind: BTreeMap<String, Option<u32>>,
 }
@@ -128,10 +128,20 @@ impl<'p> Quorum<'p> {
             own.sort_unstable_by_key(|report| report.uploaded.saturating_add(report.delay));
             Covered::of(own.last_chunk::<LATEST_COMPARISONS>()?.iter().map(|report| report.delay).collect()).median_delay_seconds
         };
-        let is_silent = |number: u64| reports.len() >= LATEST_COMPARISONS && reports.iter().all(|report| report.operator != number);
+        let count_releases = |number: u64| {
+            let own = reports.iter().filter(|report| report.operator == number);
+            own.map(|report| report.release).collect::<BTreeSet<_>>().len()
+        };
+        let counts: BTreeMap<_, _> = self.operators.keys().map(|number| (*number, count_releases(*number))).collect();
+        let mut sorted: Vec<_> = counts.values().copied().collect();
+        sorted.sort_unstable();
+        // The median keeps one operator from making all others look slow.
+        let usual = sorted.get(sorted.len() / 2).copied().unwrap_or(0);
+        let is_silent = |number: u64| reports.len() >= LATEST_COMPARISONS && counts[&number] == 0;
+        let lacks_releases = |number: u64| is_silent(number) || counts[&number] + LATEST_COMPARISONS.max(usual / 10) <= usual;
         let of_operator = |(number, operator): (&u64, &OperatorId)| {
             let delay = median_delay(*number).filter(|delay| *delay > BEHIND_SECONDS);
-            (delay.is_some() || is_silent(*number)).then(|| (self.policy.name_of(operator), delay))
+            (delay.is_some() || lacks_releases(*number)).then(|| (self.policy.name_of(operator), delay))
         };
         self.operators.iter().filter_map(of_operator).collect()
     }
@@ -212,6 +222,14 @@ mod tests {
         let reports: Vec<_> = (0..100).flat_map(reports).chain([compared(0, 3, 7200)]).collect();
         assert_eq!(Quorum::of(&policy()).behind(&reports), [("operator-1".to_owned(), Some(7200))].into());
         assert_eq!(Quorum::of(&policy()).behind(&reports[..300]).get("operator-3"), Some(&None));
+    }
+
+    #[test]
+    fn a_quick_operator_is_behind_if_it_lacks_a_tenth_of_the_usual_releases() {
+        for (counts, expected) in [([2000, 2000, 1800], "operator-3"), ([2000, 2000, 1801], ""), ([9000, 2000, 2000], "")] {
+            let reports = (1..).zip(counts).flat_map(|(seed, count)| (0..count).map(move |release| compared(release, seed, 5)));
+            assert_eq!(Quorum::of(&policy()).behind(&reports.collect::<Vec<_>>()).into_keys().collect::<String>(), expected);
+        }
     }
 
     fn compared(release: u64, seed: u8, delay: u32) -> Report {

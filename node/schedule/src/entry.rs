@@ -89,6 +89,12 @@ impl<Id> Entry<Id> {
         Some(if lane == Lane::Feed { (priority, "", Position::Rank(self.rank?)) } else { (priority, kind, since) })
     }
 
+    /// Returns since when a requested or listed package has waited for its first comparison, unless that waits for a builder by design.
+    pub(crate) fn listed_and_uncompared_since(&self) -> Option<Timestamp> {
+        let is_due = self.place_among_comparisons().is_some_and(|urgency| urgency != Urgency::Awaited);
+        (is_due && self.job.lane != Lane::Feed && self.job.pause.is_none() && self.awaits_comparison()).then_some(self.job.turn)
+    }
+
     /// Requested and listed packages are in no list, because they are never given up.
     pub(crate) fn place_in_list(&self) -> Option<(List, Worth)> {
         let list = match self.job.pause {

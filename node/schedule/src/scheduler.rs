@@ -20,6 +20,8 @@ pub struct Scheduler<Id> {
     comparisons: BTreeSet<(Urgency, Id)>,
     builds: BTreeMap<Priority, Turns<(Position, Id)>>,
     lists: [BTreeSet<(Worth, Id)>; List::ALL.len()],
+    /// The requested and listed packages that wait for their first comparison, the oldest first.
+    listed_uncompared: BTreeSet<(Timestamp, Id)>,
     /// The comparisons that are running.
     running: BTreeMap<Id, Urgency>,
     /// The failed comparisons of listed packages, by the end of their pause.
@@ -38,10 +40,12 @@ pub struct Builders {
     pub can_compare: bool,
 }
 
-/// How far a node is behind its change feeds.
+/// How far a node is behind its change feeds and watch lists.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Load {
     lengths: [usize; List::ALL.len()],
+    /// How many jobs of any lane wait for their first comparison.
+    pub uncompared: usize,
     /// The longest time that a job has waited for its first comparison.
     pub delay: Duration,
 }
@@ -71,6 +75,7 @@ impl<Id: Copy + Ord + AsRef<[u8]>> Scheduler<Id> {
             comparisons: BTreeSet::new(),
             builds: BTreeMap::new(),
             lists: Default::default(),
+            listed_uncompared: BTreeSet::new(),
             running: BTreeMap::new(),
             repeats: BTreeSet::new(),
             recalled: signed.into_iter().map(|(id, turn, need)| (id, (turn, need))).collect(),
@@ -172,8 +177,13 @@ impl<Id: Copy + Ord + AsRef<[u8]>> Scheduler<Id> {
 
     /// Measures the backlog.
     pub fn load(&self, now: Timestamp) -> Load {
-        let oldest = self.lists[List::Uncompared as usize].first().map_or(now, |((_, since), _)| *since);
-        Load { lengths: self.lists.each_ref().map(BTreeSet::len), delay: between(oldest, now) }
+        let of_feeds = &self.lists[List::Uncompared as usize];
+        let oldest = [of_feeds.first().map(|((_, since), _)| *since), self.listed_uncompared.first().map(|(since, _)| *since)];
+        Load {
+            lengths: self.lists.each_ref().map(BTreeSet::len),
+            uncompared: of_feeds.len() + self.listed_uncompared.len(),
+            delay: between(oldest.into_iter().flatten().min().unwrap_or(now), now),
+        }
     }
 
     /// Counts the jobs in memory.
@@ -205,6 +215,7 @@ impl<Id: Copy + Ord + AsRef<[u8]>> Scheduler<Id> {
         if let Some((list, worth)) = entry.place_in_list() {
             self.lists[list as usize].insert((worth, id));
         }
+        self.listed_uncompared.extend(entry.listed_and_uncompared_since().map(|since| (since, id)));
         self.entries.insert(id, entry);
     }
 
@@ -219,6 +230,7 @@ impl<Id: Copy + Ord + AsRef<[u8]>> Scheduler<Id> {
         if let Some((list, worth)) = entry.place_in_list() {
             self.lists[list as usize].remove(&(worth, id));
         }
+        self.listed_uncompared.remove(&(entry.job.turn, id));
         Some(entry)
     }
 }

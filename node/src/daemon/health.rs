@@ -1,7 +1,7 @@
 //! Decides whether the node does its work, from what it knows about itself. Reads no clock, file or socket.
 
 use quorate_proto::Timestamp;
-use quorate_schedule::{List, Load};
+use quorate_schedule::Load;
 
 use super::safety::Danger;
 use super::sight::Sight;
@@ -46,8 +46,8 @@ pub(super) enum Problem {
     #[error("new releases pass unseen, because a watch keeps failing: {0}; `quorate-node watch status` says more")]
     Blind(String),
     #[error(
-        "the node is behind its registries: {} releases wait for a comparison, the oldest for {} minutes: add workers, or follow fewer registries",
-        .0.length(List::Uncompared),
+        "the node is behind its registries: {} releases wait for a comparison, the oldest for {} minutes: add workers, or follow fewer packages",
+        .0.uncompared,
         .0.delay.as_secs() / 60
     )]
     Behind(Load),

@@ -24,8 +24,8 @@ pub(super) fn render(coverage: &Coverage, logs_comparisons: bool) -> Markup {
                     strong { (words::plain(name, 64)) " is behind." }
                     " Its latest comparisons came about " (seconds / 60) " minutes after the upload."
                 } @else {
-                    strong { (words::plain(name, 64)) " has reported none of these releases." }
-                    " Its nodes are down, are more than a day behind, or follow other packages."
+                    strong { (words::plain(name, 64)) " has reported fewer releases than the others." }
+                    " Its nodes are down, are behind, or follow other packages."
                 }
             }
         }

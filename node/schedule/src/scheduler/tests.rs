@@ -115,3 +115,11 @@ fn the_failed_comparison_of_a_listed_release_is_repeated_even_if_the_clock_is_se
         assert_eq!(scheduler.next_comparison(at(seconds)).is_some(), is_repeated, "{seconds}");
     }
 }
+
+#[test]
+fn a_node_is_behind_while_a_new_release_of_its_list_waits_for_over_an_hour() {
+    let mut scheduler = with([job(0, Lane::Watched, 0), job(1, Lane::Watched, 90 * DAY)]);
+    assert_eq!([3600, 3601].map(|seconds| scheduler.load(at(seconds)).is_behind()), [false, true]);
+    assert_eq!(scheduler.load(at(0)).uncompared, 1);
+    assert!(scheduler.next_comparison(at(3601)).is_some() && !scheduler.load(at(3601)).is_behind());
+}
