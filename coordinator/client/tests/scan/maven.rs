@@ -135,3 +135,36 @@ fn a_usual_difference_in_one_plugin_excuses_none_in_another() {
         assert!(diff.contains(if published == usual { "checked      pom.xml" } else { "unexplained  pom.xml" }), "{diff}{notes}");
     }
 }
+
+#[test]
+fn uploads_from_another_repository_cannot_pose_as_the_history_of_a_private_artifact() {
+    let world = World::new(Lock::Npm);
+    release_parent(&world, "1.0", "", "");
+    let false_versions = ["0.1", "0.2", "1.1", "1.2", "1.3"];
+    let honest = std::fs::read_to_string(world.path("forge/bravo/pom.xml")).unwrap();
+    for version in false_versions {
+        let pom = honest.replace("1.0", version).replace("example/bravo", "stranger/fork");
+        committed(&world.path("forge/fork"), &[("pom.xml", &pom)], 100);
+        git(&world.path("forge/fork"), &["tag", &format!("v{version}")]);
+        publish(&world, version, ".pom", pom.into_bytes());
+    }
+    list(&world, &[&false_versions[..], &["1.0"]].concat());
+    world
+        .write("project/quorate.toml", &format!("[[private]]\npackages = ['maven:org.example']\nregistry = '{}/maven/'", world.server.url));
+    for version in ["0.1", "1.3"] {
+        let package = scanned(&world, &[&format!("pkg:maven/org.example/bravo@{version}?type=pom")]);
+        assert!(has_downgrade(&package, "new-repository"), "{package}");
+    }
+}
+
+#[test]
+fn without_upload_times_or_a_pin_the_scan_says_that_it_cannot_confirm_the_repository() {
+    let world = World::new(Lock::Npm);
+    for version in ["1.0", "1.1"] {
+        release(&world, version, CODE);
+        pin(&world, version);
+    }
+    let registry = format!("--registry=maven={}/maven/", world.server.url);
+    let has_note = |option| scan(&world, &[&registry, option]).2.contains("states no upload times for 1 package");
+    assert_eq!([".", "--since=HEAD~"].map(has_note), [true, false]);
+}

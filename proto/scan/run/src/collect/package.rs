@@ -6,7 +6,7 @@ use quorate_lockfile::Entry;
 use quorate_lockfile::actions::UseTarget;
 use quorate_lockfile::project::Item;
 use quorate_lockfile::target::Choice;
-use quorate_proto::Digest;
+use quorate_proto::{Digest, PackageType};
 use quorate_registries::cache::Cache;
 use quorate_report::{Commits, PackageResult, Reason};
 use quorate_tally::cooldown::CooldownFacts;
@@ -78,6 +78,20 @@ pub(super) struct Sources<'a> {
 }
 
 impl<'a> PackageFacts<'a> {
+    /// Returns whether false uploads could have chosen the repository that the package was compared with.
+    ///
+    /// Upload times, a pinned version and the complete history of a private package prevent that. So does a name that is a repository.
+    pub(crate) fn has_unconfirmed_repository(&self) -> bool {
+        let is_unconfirmed = |file: &CheckedFile| {
+            let package = &file.conclusion.artifact.slot.package;
+            let names_repository =
+                matches!(package.kind(), Some(PackageType::Pypi | PackageType::Npm | PackageType::Cargo | PackageType::Maven));
+            let is_compared = file.evidence.as_ref().is_some_and(|evidence| evidence.source.is_some());
+            names_repository && is_compared && file.conclusion.published.is_none() && !quorate_registries::private::is_own(package)
+        };
+        self.before.is_empty() && self.files.iter().any(is_unconfirmed)
+    }
+
     /// Describes a package of which only the verdicts are known.
     pub(crate) fn new(item: &'a Item, verdicts: PackageResult) -> Self {
         Self {

@@ -1,8 +1,7 @@
 //! Selects the earlier releases of a Maven artifact to compare a release with.
 //!
-//! Only a sample is listed, because a Maven repository needs one request per release to reveal its publication time.
+//! For a public artifact, only a sample is listed, because a Maven repository needs one request per release to reveal its publication time.
 
-use std::cmp::Ordering;
 use std::sync::Arc;
 
 use quorate_proto::Purl;
@@ -47,14 +46,18 @@ impl PackageRegistry for MavenRepository {
     async fn history_with(&self, release: &Release<Facts>, known: KnownVersions<'_>) -> Result<ReleaseList<Listed<Listing>>, ListError> {
         let (own, at) = (&release.facts.listing, release.registry.published_at);
         let listed = own.repository.versions(&own.release).await?;
-        let mut lower: Vec<_> = listed.iter().chain(known.tagged).map(String::as_str).chain(known.pinned).collect();
-        lower.retain(|version| is_plain(version) && compare(version, &own.release.version).is_lt());
-        lower.sort_by(|one, other| compare(one, other));
-        lower.dedup();
+        let mut versions: Vec<_> = listed.iter().chain(known.tagged).map(String::as_str).chain(known.pinned).collect();
+        versions.retain(|version| is_plain(version) && compare(version, &own.release.version).is_ne());
+        versions.sort_by(|one, other| compare(one, other));
+        versions.dedup();
+        let (lower, higher) = versions.split_at(versions.partition_point(|version| compare(version, &own.release.version).is_lt()));
+        let is_private = quorate_registries::private::is_own(&release.package);
         let mut others = Vec::new();
         let mut has_old_release = false;
-        for (back, &version) in (1_usize..).zip(lower.iter().rev()) {
+        for (back, &version) in (1_usize..).zip(lower.iter().rev().chain(higher.iter().filter(|_| is_private))) {
             let is_in_sample = match at {
+                // Any version may be the oldest, and nobody else would notice uploads that pose as a private artifact's first releases.
+                _ if is_private => !has_old_release,
                 None => back <= UNDATED,
                 Some(_) => !has_old_release && (back <= NEAREST || back.is_power_of_two() || back == lower.len()),
             };
@@ -71,18 +74,11 @@ impl PackageRegistry for MavenRepository {
             };
             let Some(mut file) = listing.listed() else { continue };
             file.view.published_at = published_at;
-            others.insert(
-                0,
-                OtherRelease {
-                    version: version.to_owned(),
-                    order: Ordering::Less,
-                    is_prerelease: is_prerelease(version),
-                    published_at,
-                    file,
-                },
-            );
+            let order = compare(version, &own.release.version);
+            others.push(OtherRelease { version: version.to_owned(), order, is_prerelease: is_prerelease(version), published_at, file });
             has_old_release |= back >= NEAREST && published_at.is_some_and(|time| Some(time.plus(ESTABLISHED)) <= at);
         }
+        others.sort_by(|one, other| compare(&one.version, &other.version));
         Ok(ReleaseList { others, is_prerelease: is_prerelease(&own.release.version), has_deleted: false })
     }
 
