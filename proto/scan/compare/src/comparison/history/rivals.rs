@@ -1,7 +1,6 @@
 //! Finds releases that name another owner's repository, because an attacker may have uploaded those that look like the package's first.
 
 use quorate_registries::private::is_own;
-use quorate_rules::git::url::RepositoryUrl;
 
 use super::{Listing, ReleaseHistory, owner};
 use crate::comparison::locate::Located;
@@ -15,10 +14,7 @@ impl ReleaseHistory {
         let named = other.registry.repositories();
         let Some(first) = named.first() else { return Ok(false) };
         let Some(own) = located.candidates.first().map(|own| &own.source.uri) else { return Ok(self.named().is_empty()) };
-        // Anybody can create a repository on a public git host, so it casts no doubt on one that the company hosts.
-        let is_public = |url: &str| matches!(RepositoryUrl::parse(url), Some(RepositoryUrl::Public(_)));
-        let is_outsider = is_own(&self.artifact.release.package) && self.pinned().is_none() && is_public(first) && !is_public(own);
-        if is_outsider || named.iter().any(|old| owner(old).eq_ignore_ascii_case(owner(own))) {
+        if named.iter().any(|old| owner(old).eq_ignore_ascii_case(owner(own))) {
             return Ok(false);
         }
         Ok(!self.redirects(own, first).await? && !self.shows_move(first, own, located).await?)
