@@ -90,9 +90,7 @@ async fn run(
         Stage::Build => timeout(limit, engine.rebuild(&assignment.job, &Silent).map_ok(|finding| (finding, None))).await,
     };
     drop(in_use);
-    if stage == Stage::Build || disk::is_measuring_due() {
-        tokio::spawn(disk::keep(cache.clone(), cache_bytes_max));
-    }
+    disk::request_trim(cache.clone(), cache_bytes_max);
     // Another try would take as long.
     let finding = finding.map_err(|_| Failure::Final(format!("{}: raise `limits.wall_seconds`", OutOfTime(limit))))?;
     finding.map_err(failure)

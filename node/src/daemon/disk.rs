@@ -1,14 +1,15 @@
 //! Keeps the disk in order: removes the folders of killed builds, and keeps the cache and the feeds of others below their limits.
 //!
 //! No build may lose a file that it uses. So every build locks the cache together with the others, and files are removed only
-//! while no build runs. The size is measured after each build, and after every hundredth comparison.
-//! If it is above the limit, no further build begins: the running
-//! ones end, and then files are removed. Accounts go on meanwhile, because they must not wait for a build.
+//! while no build runs. The size is measured after jobs, with pauses. If it is above the limit, no further build begins: the running
+//! ones end, and then files are removed. Comparisons go on meanwhile, because they must not wait for a build.
 
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::time::Duration;
+use std::sync::{LazyLock, mpsc};
+use std::thread;
+use std::time::{Duration, Instant};
 
 use quorate_engine::build_dir::BuildDir;
 use quorate_engine::pipeline::EngineConfig;
@@ -29,10 +30,26 @@ const TRY_EVERY: Duration = Duration::from_secs(1);
 
 /// The builds of this process that have locked the cache.
 static BUILDS: AtomicUsize = AtomicUsize::new(0);
-/// The comparisons that this process has made.
-static COMPARISONS: AtomicUsize = AtomicUsize::new(0);
-/// The number of comparisons after which the cache is measured, even if nothing is built.
-const COMPARISONS_PER_MEASURING: usize = 100;
+
+/// The pause after measuring the cache is this many times as long as the measuring, which visits every file.
+const PAUSE_FACTOR: u32 = 100;
+const PAUSE_MAX: Duration = Duration::from_mins(5);
+
+/// Sends a cache and its limit to the thread that trims it.
+///
+/// One thread does that, because the allocator keeps the memory for the list of all files in every thread that has made one.
+static TRIMMER: LazyLock<mpsc::SyncSender<(Cache, u64)>> = LazyLock::new(|| {
+    let (sender, requests) = mpsc::sync_channel(1);
+    thread::spawn(move || {
+        for (cache, bytes_max) in requests {
+            match make_room(&cache, bytes_max) {
+                Ok(measuring) => thread::sleep(PAUSE_MAX.min(measuring * PAUSE_FACTOR)),
+                Err(error) => tracing::warn!(%error, "cannot keep the cache below `build.cache_bytes_max`"),
+            }
+        }
+    });
+    sender
+});
 
 /// Protects the cache from removal, until it is dropped.
 pub(super) struct InUse {
@@ -58,7 +75,7 @@ pub(super) async fn tidy(config: EngineConfig, data_dir: Option<PathBuf>, cache_
     {
         // Earlier programs kept the memory among the files that are trimmed, so it is carried over first.
         match open_memory(cache.clone(), data_dir).await {
-            Ok(_) => keep(cache, cache_bytes_max).await,
+            Ok(_) => request_trim(cache, cache_bytes_max),
             Err(error) => tracing::warn!(%error, "cannot open the memory of earlier releases"),
         }
     }
@@ -87,28 +104,23 @@ pub(super) async fn limit_others(feeds: Feeds, bytes_max: u64) {
     }
 }
 
-/// Returns whether the cache should be measured after a comparison. Measuring takes longer than most comparisons, so that is rare.
-pub(super) fn is_measuring_due() -> bool {
-    COMPARISONS.fetch_add(1, Ordering::Relaxed) % COMPARISONS_PER_MEASURING == COMPARISONS_PER_MEASURING - 1
+/// Has the cache trimmed to its limit in the background.
+pub(super) fn request_trim(cache: Cache, bytes_max: u64) {
+    // A request that is already waiting covers this one.
+    let _ = TRIMMER.try_send((cache, bytes_max));
 }
 
-/// Removes what exceeds the limit of the cache, as soon as no build runs.
-pub(super) async fn keep(cache: Cache, bytes_max: u64) {
-    if let Err(error) = make_room(cache, bytes_max).await {
-        tracing::warn!(%error, "cannot keep the cache below `build.cache_bytes_max`");
+/// Removes what exceeds the limit of the cache, as soon as no build runs. Returns how long it took to measure the cache.
+fn make_room(cache: &Cache, bytes_max: u64) -> io::Result<Duration> {
+    let began = Instant::now();
+    let fits = surplus(cache.parts()?, bytes_max).is_empty();
+    let measuring = began.elapsed();
+    if !fits {
+        let _closed = taken(|| cache.try_lock(ENTRANCE))?;
+        let _alone = taken(|| cache.try_lock_all())?;
+        surplus(cache.parts()?, bytes_max).iter().try_for_each(|part| remove(&part.path))?;
     }
-}
-
-async fn make_room(cache: Cache, bytes_max: u64) -> io::Result<()> {
-    let measured = cache.clone();
-    let parts = spawn_blocking(move || measured.parts()).await.map_err(io::Error::other)??;
-    if surplus(parts, bytes_max).is_empty() {
-        return Ok(());
-    }
-    let _closed = taken(|| cache.try_lock(ENTRANCE)).await?;
-    let _alone = taken(|| cache.try_lock_all()).await?;
-    let trim = move || surplus(cache.parts()?, bytes_max).iter().try_for_each(|part| remove(&part.path));
-    spawn_blocking(trim).await.map_err(io::Error::other)?
+    Ok(measuring)
 }
 
 /// Locks the cache as soon as nobody is about to remove files. An account passes while a build runs, because nothing is removed then.
@@ -125,12 +137,12 @@ pub(super) async fn enter(cache: &Cache, stage: Stage) -> io::Result<InUse> {
     }
 }
 
-/// Waits for a lock. A blocking call would keep the node from ending.
-async fn taken(try_lock: impl Fn() -> io::Result<Option<CacheLock>>) -> io::Result<CacheLock> {
+/// Waits for a lock.
+fn taken(try_lock: impl Fn() -> io::Result<Option<CacheLock>>) -> io::Result<CacheLock> {
     loop {
         match try_lock()? {
             Some(lock) => return Ok(lock),
-            None => tokio::time::sleep(TRY_EVERY).await,
+            None => thread::sleep(TRY_EVERY),
         }
     }
 }
@@ -172,19 +184,19 @@ mod tests {
         (cache, [download, toolchain, index])
     }
 
-    #[tokio::test]
-    async fn what_was_not_used_for_the_longest_time_makes_room() {
+    #[test]
+    fn what_was_not_used_for_the_longest_time_makes_room() {
         let dir = tempfile::tempdir().unwrap();
         let (cache, parts) = cache(dir.path());
         let folder_bytes = parts[1].metadata().unwrap().len();
         let are_there = || parts.each_ref().map(|path| path.exists());
-        keep(cache.clone(), 300 + folder_bytes).await;
+        make_room(&cache, 300 + folder_bytes).unwrap();
         assert_eq!(are_there(), [true; 3]);
-        keep(cache.clone(), 299 + folder_bytes).await;
+        make_room(&cache, 299 + folder_bytes).unwrap();
         assert_eq!(are_there(), [true, true, false]);
-        keep(cache.clone(), 100).await;
+        make_room(&cache, 100).unwrap();
         assert_eq!(are_there(), [true, false, false]);
-        keep(cache.clone(), 0).await;
+        make_room(&cache, 0).unwrap();
         assert_eq!(cache.parts().unwrap(), []);
     }
 
@@ -193,9 +205,10 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let (cache, parts) = cache(dir.path());
         let building = enter(&cache, Stage::Build).await.unwrap();
-        let room = tokio::spawn(keep(cache.clone(), 0));
+        let trimmed = cache.clone();
+        let room = spawn_blocking(move || make_room(&trimmed, 0).unwrap());
         while cache.try_lock(ENTRANCE).unwrap().is_some() {
-            tokio::task::yield_now().await;
+            tokio::time::sleep(Duration::from_millis(10)).await;
         }
         assert!(enter(&cache, Stage::Build).now_or_never().is_none() && parts.iter().all(|path| path.exists()));
         assert!(enter(&cache, Stage::Account).now_or_never().is_some(), "an account waits for no build");
