@@ -26,6 +26,9 @@ use crate::topics::{OurTopics, comparison_topic, feed_topic, message_id, notice_
 /// Bytes that gossipsub adds to a frame: topic and field headers.
 const FRAME_OVERHEAD_BYTES: usize = 1024;
 
+/// Most messages that wait for one slow peer, which is at most 32 MiB. The peer fetches the results that it has missed by feed sync.
+const UNSENT_PER_PEER_MAX: usize = 512;
+
 /// Time limit for the answer to a sync request. It is enough for 4 MiB over a slow line.
 pub(crate) const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
 
@@ -172,6 +175,7 @@ fn gossip() -> Result<Gossip, MeshError> {
         .validate_messages()
         .message_id_fn(message_id)
         .max_transmit_size(FEED_ITEM_BYTES_MAX + FRAME_OVERHEAD_BYTES)
+        .connection_handler_queue_len(UNSENT_PER_PEER_MAX)
         .heartbeat_initial_delay(Duration::from_millis(100))
         .heartbeat_interval(Duration::from_millis(700))
         .duplicate_cache_time(Duration::from_mins(2))
