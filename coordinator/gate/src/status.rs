@@ -71,7 +71,12 @@ fn decision(line: &Line) -> Markup {
 
 fn steps(line: &Line) -> Markup {
     // `explain` would send a private name to the coordinator.
-    let command = crate::private::command_for(line).unwrap_or_else(|| format!("quorate explain {}", line.package));
+    let (step, command) = match crate::private::command_for(line) {
+        Some(scan) if line.file.rsplit('.').next() == Some("module") => {
+            ("The gate compares this file with its POM. To check the POM:", scan)
+        }
+        scan => ("Read the evidence:", scan.unwrap_or_else(|| format!("quorate explain {}", line.package))),
+    };
     let is_backdoor = line.action == Action::Block && matches!(line.state, Some(VerdictState::Suspect | VerdictState::Compromised));
     html! {
         ol {
@@ -81,7 +86,7 @@ fn steps(line: &Line) -> Markup {
                 }
             } @else {
                 li { (if line.action == Action::Block { DO_NOT_INSTALL } else { KEEP_VERSION }) }
-                li { "Read the evidence:" pre { (command) } }
+                li { (step) pre { (command) } }
             }
         }
     }
