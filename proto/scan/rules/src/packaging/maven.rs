@@ -142,8 +142,7 @@ impl Declarations for Committed {
         let parent = Pom::parse(manifest.content()).filter(|pom| manifest.path == POM && pom.extension() == "pom");
         let Some(parent) = parent else { return BTreeSet::new() };
         let mut keys = parent.inherited.differing(&self.own.inherited, [&parent.own.version, &self.own.own.version]);
-        // A plugin that writes the POM fills in versions and properties, but adds no plugin.
-        keys.retain(|key| !self.is_written || parent.inherited.may_name_plugin(key));
+        keys.retain(|key| !self.is_written || !parent.inherited.may_be_rewritten(key, &self.own.inherited));
         keys
     }
 }

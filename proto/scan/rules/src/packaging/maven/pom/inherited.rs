@@ -8,6 +8,8 @@ use super::{content, text_of};
 
 /// The elements that contain such settings.
 const SECTIONS: [&str; 5] = ["build", "dependencyManagement", "pluginRepositories", "properties", "reporting"];
+/// The properties that Maven allows in a project's version, which a release sets.
+const VERSION_PROPERTIES: [&str; 3] = ["revision", "sha1", "changelist"];
 /// The longest key, in bytes. An element with a longer key is compared as one text, so that deep nesting cannot exhaust memory.
 const KEY_BYTES_MAX: usize = 400;
 
@@ -47,10 +49,23 @@ impl Inherited {
         self.0.keys().chain(committed.0.keys()).filter(differs).cloned().collect()
     }
 
-    /// Returns whether there is a setting with this key, and it may contain the name of a plugin.
-    pub(crate) fn may_name_plugin(&self, key: &str) -> bool {
-        let element = key.strip_suffix("/artifactId").and_then(|key| key.rsplit('/').next());
-        (key.len() > KEY_BYTES_MAX || element.is_some_and(|element| element.starts_with("plugin["))) && self.0.contains_key(key)
+    /// Returns whether a plugin that writes the POM can explain that this key differs from `committed`.
+    ///
+    /// Such a plugin removes and reorders elements, and fills in versions and properties. It adds nothing else to the build.
+    pub(crate) fn may_be_rewritten(&self, key: &str, committed: &Self) -> bool {
+        let prefix = format!("{key}/");
+        let has_children = self.0.range(prefix.clone()..).next().is_some_and(|(next, _)| next.starts_with(&prefix));
+        if has_children || !self.0.contains_key(key) {
+            return true;
+        }
+        let section = key.split('/').find(|name| SECTIONS.contains(name));
+        match committed.0.get(key) {
+            _ if key.len() > KEY_BYTES_MAX => false,
+            Some(value) if !value.contains("${") => {
+                key.strip_prefix("project/properties/").is_some_and(|name| VERSION_PROPERTIES.contains(&name))
+            }
+            _ => key.ends_with("/version") || matches!(section, Some("properties" | "dependencyManagement")),
+        }
     }
 }
 
