@@ -12,12 +12,17 @@ const CODE: &str = "reviewed();\n";
 
 /// Tags a version of `bravo`, and publishes its POM and a jar whose one resource has `code`.
 fn release(world: &World, version: &str, code: &str) {
+    release_from(world, "example/bravo", version, code);
+}
+
+fn release_from(world: &World, repository: &str, version: &str, code: &str) {
+    let checkout = world.path("forge").join(repository.rsplit('/').next().unwrap());
     let pom = format!(
         "<project><!-- do_not_remove: published-with-gradle-metadata --><groupId>org.example</groupId><artifactId>bravo</artifactId>\
-         <version>{version}</version><scm><url>https://github.com/example/bravo</url></scm></project>"
+         <version>{version}</version><scm><url>https://github.com/{repository}</url></scm></project>"
     );
-    committed(&world.path("forge/bravo"), &[("pom.xml", pom.as_str()), ("src/main/resources/a.js", CODE)], 100);
-    git(&world.path("forge/bravo"), &["tag", &format!("v{version}")]);
+    committed(&checkout, &[("pom.xml", pom.as_str()), ("src/main/resources/a.js", CODE)], 100);
+    git(&checkout, &["tag", &format!("v{version}")]);
     let jar = zip(&[("a.js", code), ("META-INF/maven/org.example/bravo/pom.xml", &pom)]);
     publish(world, version, ".jar", jar);
     publish(world, version, ".pom", pom.into_bytes());
@@ -137,34 +142,98 @@ fn a_usual_difference_in_one_plugin_excuses_none_in_another() {
 }
 
 #[test]
-fn uploads_from_another_repository_cannot_pose_as_the_history_of_a_private_artifact() {
-    let world = World::new(Lock::Npm);
-    release_parent(&world, "1.0", "", "");
-    let false_versions = ["0.1", "0.2", "1.1", "1.2", "1.3"];
-    let honest = std::fs::read_to_string(world.path("forge/bravo/pom.xml")).unwrap();
-    for version in false_versions {
-        let pom = honest.replace("1.0", version).replace("example/bravo", "stranger/fork");
-        committed(&world.path("forge/fork"), &[("pom.xml", &pom)], 100);
-        git(&world.path("forge/fork"), &["tag", &format!("v{version}")]);
-        publish(&world, version, ".pom", pom.into_bytes());
+fn a_plugin_that_writes_a_parent_pom_explains_only_what_it_fills_in() {
+    let reviewed = plugin("flatten-maven-plugin", "1") + &plugin("a", "${a.version}") + &plugin("b", "3");
+    let honest = plugin("b", "3") + &plugin("a", "2");
+    let with = |element: &str| honest.replacen("<plugin>", &format!("<plugin>{element}"), 1);
+    let hijacks =
+        [with("<groupId>other</groupId>"), with("<configuration><run>x</run></configuration>"), plugin("b", "4"), plugin("c", "1")];
+    for published in hijacks.iter().chain([&honest]) {
+        let world = World::new(Lock::Npm);
+        release_parent(&world, "1.0", &reviewed, published);
+        let package = scanned(&world, &["pkg:maven/org.example/bravo@1.0?type=pom"]);
+        assert_eq!(has_downgrade(&package, "unknown-setting"), *published != honest, "{published}: {package}");
     }
-    list(&world, &[&false_versions[..], &["1.0"]].concat());
+}
+
+/// Publishes an honest 1.0, and lower and higher versions that match the tags of a stranger's repository.
+fn with_false_history() -> World {
+    let world = World::new(Lock::Npm);
+    release(&world, "1.0", CODE);
+    let false_versions = ["0.1", "0.2", "1.1", "1.2", "1.3"];
+    for version in false_versions {
+        release_from(&world, "stranger/fork", version, CODE);
+    }
+    list(&world, &[&false_versions[..], &["0.9", "1.0"]].concat());
     world
-        .write("project/quorate.toml", &format!("[[private]]\npackages = ['maven:org.example']\nregistry = '{}/maven/'", world.server.url));
+}
+
+fn make_private(world: &World) {
+    let settings = format!("[[private]]\npackages = ['maven:org.example']\nregistry = '{}/maven/'", world.server.url);
+    committed(&world.path("project"), &[("quorate.toml", settings)], 1);
+}
+
+fn text_of_scan(world: &World) -> String {
+    let report = scan(world, &[&format!("--registry=maven={}/maven/", world.server.url)]).1;
+    report.split_whitespace().collect::<Vec<_>>().join(" ")
+}
+
+#[test]
+fn uploads_from_another_repository_cannot_pose_as_the_history_of_a_private_artifact() {
+    let world = with_false_history();
+    make_private(&world);
     for version in ["0.1", "1.3"] {
-        let package = scanned(&world, &[&format!("pkg:maven/org.example/bravo@{version}?type=pom")]);
+        let package = scanned(&world, &[&format!("pkg:maven/org.example/bravo@{version}")]);
         assert!(has_downgrade(&package, "new-repository"), "{package}");
     }
 }
 
 #[test]
-fn without_upload_times_or_a_pin_the_scan_says_that_it_cannot_confirm_the_repository() {
+fn a_pinned_release_without_a_repository_decides_no_dispute() {
+    let world = with_false_history();
+    make_private(&world);
+    let pom = "<project><groupId>org.example</groupId><artifactId>bravo</artifactId><version>0.9</version></project>";
+    publish(&world, "0.9", ".pom", pom.into());
+    publish(&world, "0.9", ".jar", zip(&[("a.js", CODE)]));
+    pin(&world, "0.9");
+    pin(&world, "1.3");
+    let package = scanned(&world, &["--since=HEAD~"]);
+    assert!(has_downgrade(&package, "new-repository"), "{package}");
+}
+
+#[test]
+fn no_cooldown_lets_a_public_artifact_leave_the_owner_of_its_pinned_release() {
+    let world = with_false_history();
+    pin(&world, "1.0");
+    pin(&world, "1.3");
+    assert_eq!(scanned(&world, &["--since=HEAD~"])["status"], "fail");
+    // Now a false version is the lowest one that the scan reads.
+    list(&world, &["0.2", "1.0", "1.1"]);
+    pin(&world, "1.0");
+    pin(&world, "1.1");
+    let package = scanned(&world, &["--since=HEAD~"]);
+    assert!(has_downgrade(&package, "new-repository"), "{package}");
+}
+
+#[test]
+fn without_upload_times_a_failure_says_that_the_lower_versions_may_be_the_false_ones() {
+    let world = with_false_history();
+    pin(&world, "1.0");
+    let report = text_of_scan(&world);
+    assert!(report.contains("cannot tell whether this release is false, or the lower versions"), "{report}");
+}
+
+#[test]
+fn without_upload_times_the_report_says_that_the_repository_is_unconfirmed() {
     let world = World::new(Lock::Npm);
     for version in ["1.0", "1.1"] {
         release(&world, version, CODE);
+        publish(&world, version, ".module", json!({ "variants": [] }).to_string().into_bytes());
         pin(&world, version);
     }
-    let registry = format!("--registry=maven={}/maven/", world.server.url);
-    let has_note = |option| scan(&world, &[&registry, option]).2.contains("states no upload times for 1 package");
-    assert_eq!([".", "--since=HEAD~"].map(has_note), [true, false]);
+    assert_eq!(scanned(&world, &[])["unconfirmedRepository"], true);
+    let report = text_of_scan(&world);
+    assert!(report.contains("1 passed with an unconfirmed repository"), "{report}");
+    make_private(&world);
+    assert_eq!(scanned(&world, &[])["unconfirmedRepository"], Value::Null);
 }

@@ -23,6 +23,9 @@ pub struct Assessment {
     /// The first proof that the package lacks. `None` if it is checked, rebuilt or skipped.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub missing_proof: Option<MissingProof>,
+    /// Whether false uploads could have chosen the repository that it was compared with, because its registry states no upload times.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub unconfirmed_repository: bool,
     /// The reference, if the package is a GitHub Action.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub action: Option<crate::ActionReport>,

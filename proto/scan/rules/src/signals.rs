@@ -64,8 +64,8 @@ pub enum Observations<'a> {
         url: &'a str,
         /// The version of the other release.
         version: &'a str,
-        /// Whether the package is private, so that nobody else would notice a hijack during a cooldown.
-        is_private: bool,
+        /// Whether a cooldown is not enough, because the project had pinned that release, or nobody else sees the private package.
+        needs_review: bool,
     },
     /// A package that was added to its release later, with other code than the file of this name, which it can replace.
     LateFile(&'a str),
@@ -93,8 +93,8 @@ pub fn detect(observations: Observations<'_>) -> TrackRecord {
         Observations::LeftPinnedRepository(Some(url)) => {
             TrackRecord::of(None, vec![Departure::new(Weight::Notable, DepartureKind::NewRepository).about(url)])
         }
-        Observations::DisputedRepository { url, version, is_private } => {
-            let weight = if is_private { Weight::Downgraded } else { Weight::Notable };
+        Observations::DisputedRepository { url, version, needs_review } => {
+            let weight = if needs_review { Weight::Downgraded } else { Weight::Notable };
             let subject = format!("{url}, unless version {version}, which names another owner's, was uploaded later");
             TrackRecord::of(None, vec![Departure::new(weight, DepartureKind::NewRepository).about(&subject)])
         }

@@ -180,10 +180,6 @@ async fn by_checks(
     if let signed @ 1.. = store.count_unverified_signatures() {
         eprintln!("note: the git signatures of {} were not verified, so they do not show who made the release", count(signed, "package"));
     }
-    if let unconfirmed @ 1.. = facts.iter().filter(|one| one.has_unconfirmed_repository()).count() {
-        let packages = count(unconfirmed, "package");
-        eprintln!("note: the registry states no upload times for {packages}, so the scan cannot tell which repository is the original one");
-    }
     store.trim_cache(options.cache_limit.bytes());
     Ok(print::of_checks(&decided, &store, options.audit.baseline.as_deref(), policy_of_rebuilds))
 }

@@ -80,7 +80,7 @@ pub(super) struct Sources<'a> {
 impl<'a> PackageFacts<'a> {
     /// Returns whether false uploads could have chosen the repository that the package was compared with.
     ///
-    /// Upload times, a pinned version and the complete history of a private package prevent that. So does a name that is a repository.
+    /// Upload times and the complete history of a private package prevent that. So does a name that is a repository.
     pub(crate) fn has_unconfirmed_repository(&self) -> bool {
         let is_unconfirmed = |file: &CheckedFile| {
             let package = &file.conclusion.artifact.slot.package;
@@ -89,7 +89,7 @@ impl<'a> PackageFacts<'a> {
             let is_compared = file.evidence.as_ref().is_some_and(|evidence| evidence.source.is_some());
             names_repository && is_compared && file.conclusion.published.is_none() && !quorate_registries::private::is_own(package)
         };
-        self.before.is_empty() && self.files.iter().any(is_unconfirmed)
+        self.files.iter().any(is_unconfirmed)
     }
 
     /// Describes a package of which only the verdicts are known.

@@ -40,6 +40,7 @@ pub(super) fn of(decided: &Decided<'_>, project: &Project, baseline: Option<&Pat
         }
     }
     let has_open_finding = result.accepted_by.is_none() && result.outcome() >= Outcome::NotEnoughEvidence;
+    assessment.unconfirmed_repository = facts.has_unconfirmed_repository();
     assessment.malware.clone_from(&facts.malware);
     assessment.base = worst.and_then(|file| file.code.as_ref()?.changes.as_ref()?.base.clone());
     assessment.hold_ends = decided.hold_ends().filter(|_| has_open_finding);

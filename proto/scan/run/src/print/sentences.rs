@@ -25,6 +25,8 @@ const SUBJECTS_NAMED_MAX: usize = 4;
 
 const UNEXPLAINED_BUNDLE: &str = "The bundle contains code that its source and lock file do not produce. The previous release does not match \
     its rebuild either, so either both releases were tampered with, or Quorate builds them differently than their maintainers do.";
+const UNKNOWN_ORDER: &str = " The registry states no upload times, so the scan cannot tell whether this release is false, or the lower \
+    versions that name the other repository.";
 
 /// Explains a package's finding. `file` is its published file with the weakest evidence.
 pub(super) fn explanation(decided: &Decided<'_>, file: Option<&CheckedFile>) -> Vec<Prose> {
@@ -127,6 +129,9 @@ fn accusation(file: &CheckedFile) -> Option<Prose> {
             .then(", which has no commit for this one."),
         _ => return None,
     };
+    if file.conclusion.published.is_none() && account.named_repository.is_some() && account.repository.is_some() && !is_module(evidence) {
+        return Some(text.then(UNKNOWN_ORDER));
+    }
     let may_be_pushed = account.awaits_commit() && file.conclusion.published.is_some_and(|time| age(time) < PUSH_DELAY);
     Some(if may_be_pushed { text.then(" It is only minutes old, so its commit may still be pushed.") } else { text })
 }

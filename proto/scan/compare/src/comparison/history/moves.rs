@@ -10,9 +10,9 @@ use super::{ReleaseHistory, has};
 use crate::comparison::contents_of;
 use crate::comparison::locate::{Located, Rewrite};
 use crate::error::{InspectError, answered};
-use crate::git::Miss;
 use crate::git::address::repository;
 use crate::git::location::Location;
+use crate::git::{Miss, Upstream};
 use crate::source::{Candidate, ResolveError};
 
 /// The README file names that are searched for an announcement that the project has moved.
@@ -72,21 +72,20 @@ impl ReleaseHistory {
         Ok(false)
     }
 
-    /// Returns whether the repository `old` redirects to `named`.
-    pub(super) async fn redirects(&self, old: &str, named: &str) -> Result<bool, InspectError> {
-        let Some(upstream) = self.upstream(old).await? else { return Ok(false) };
+    /// Returns whether `upstream`, which is the repository at `old`, redirects to `named`.
+    pub(super) fn redirects(&self, upstream: &Upstream, old: &str, named: &str) -> bool {
         // A local mirror represents a redirect as a symbolic link, so both URLs then resolve to the same directory.
         let mirror = |address: &str| match self.context.services.git.location(address)? {
             Location::Folder(folder) => folder.canonicalize().ok(),
             Location::Forge(_) => None,
         };
-        Ok(upstream.moved().is_some_and(|to| is_url_of(to, named)) || mirror(old).is_some_and(|old| mirror(named) == Some(old)))
+        upstream.moved().is_some_and(|to| is_url_of(to, named)) || mirror(old).is_some_and(|old| mirror(named) == Some(old))
     }
 
     /// Returns whether the repository `old` redirects to `named`, or the package's manifest on its default branch names that URL instead.
     pub(super) async fn shows_move(&self, old: &str, named: &str, located: &Located) -> Result<bool, InspectError> {
         let Some(upstream) = self.upstream(old).await? else { return Ok(false) };
-        if self.redirects(old, named).await? {
+        if self.redirects(&upstream, old, named) {
             return Ok(true);
         }
         let folder = located.candidates.first().and_then(|nearest| nearest.directory.clone()).unwrap_or_default();

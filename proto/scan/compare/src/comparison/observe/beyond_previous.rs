@@ -34,19 +34,28 @@ impl Package<'_> {
             if self.comparison.history.may_be_first {
                 found.extend(detect(Observations::FirstRelease).departures);
             }
-            found.extend(Box::pin(self.signals_since_pin(previous)).await?);
+            if let Some(pinned) = self.comparison.history.pinned_before(previous) {
+                found.extend(Box::pin(self.since(pinned)).await?.signals);
+            }
             found.extend(Box::pin(self.scripts_from_other_branch(previous)).await?);
         }
-        found.extend(Box::pin(self.disputed_repository()).await?);
+        found.extend(Box::pin(self.change_of_owner(previous)).await?);
         Ok(found)
     }
 
-    async fn disputed_repository(&self) -> Result<Vec<Departure>, InspectError> {
+    /// Returns the signal for a release that has left the repository of the pinned release, or of one that may have come first.
+    async fn change_of_owner(&self, previous: Option<&str>) -> Result<Vec<Departure>, InspectError> {
         let SourceComparison { artifact, history, located, .. } = self.comparison;
-        let Some(url) = located.candidates.first().map(|own| &own.source.uri) else { return Ok(Vec::new()) };
-        let Some(rival) = history.rival(url, located).await? else { return Ok(Vec::new()) };
-        let is_private = quorate_registries::private::is_own(&artifact.release.package);
-        Ok(detect(Observations::DisputedRepository { url, version: &rival.version, is_private }).departures)
+        let own = located.candidates.first().map(|own| own.source.uri.as_str());
+        if let Some(url) = own
+            && let Some(rival) = history.rival(url, located).await?
+        {
+            let needs_review = rival.is_pinned || quorate_registries::private::is_own(&artifact.release.package);
+            return Ok(detect(Observations::DisputedRepository { url, version: rival.version, needs_review }).departures);
+        }
+        let Some(pinned) = previous.and_then(|previous| history.pinned_before(previous)) else { return Ok(Vec::new()) };
+        let has_left = history.has_left_repository_of(pinned, located).await? == Some(true);
+        Ok(if has_left { detect(Observations::LeftPinnedRepository(own)).departures } else { Vec::new() })
     }
 
     async fn signals_of_its_own(&self, has_previous_commit: bool) -> Result<Vec<Departure>, InspectError> {
@@ -67,18 +76,6 @@ impl Package<'_> {
         }
         if let Some(replaced) = Box::pin(history.replaced_file(published)).await? {
             found.extend(detect(Observations::LateFile(&replaced)).departures);
-        }
-        Ok(found)
-    }
-
-    /// Returns the signals against the version that the project had pinned, if that is older than the `previous` release.
-    async fn signals_since_pin(&self, previous: &str) -> Result<Vec<Departure>, InspectError> {
-        let Some(pinned) = self.comparison.history.pinned_before(previous) else { return Ok(Vec::new()) };
-        let mut found = self.since(pinned).await?.signals;
-        let SourceComparison { history, located, .. } = self.comparison;
-        if Box::pin(history.has_left_repository_of(pinned, located)).await? {
-            let own = located.candidates.first().map(|own| own.source.uri.as_str());
-            found.extend(detect(Observations::LeftPinnedRepository(own)).departures);
         }
         Ok(found)
     }

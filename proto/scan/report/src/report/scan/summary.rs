@@ -49,6 +49,7 @@ impl<'a> Summary<'a> {
         let accepted: Vec<_> = self.with(Decision::Pass).filter(|package| package.row.is_accepted).collect();
         let past_signals = passed().filter(|package| self.report.since.is_some() && package.label().is_none());
         let past_signals: Vec<_> = past_signals.filter(|package| !package.assessment.signals.is_empty()).collect();
+        let unconfirmed: Vec<_> = passed().filter(|package| package.assessment.unconfirmed_repository).collect();
 
         details.extend(self.rebuilt_by_publishers(&with_evidence(Some(CodeEvidence::Rebuilt))));
         details.extend(self.naming("passed with unchecked code", &with_evidence(Some(CodeEvidence::Unchecked))));
@@ -56,6 +57,7 @@ impl<'a> Summary<'a> {
         details.extend(self.naming("passed by a signed approval", &with_evidence(Some(CodeEvidence::Approved))));
         details.extend(self.naming("passed without any check", &with_evidence(None)));
         details.extend(self.naming("passed with a risk signal whose cooldown has ended", &past_signals));
+        details.extend(self.naming("passed with an unconfirmed repository, because the registry states no upload times", &unconfirmed));
         details.extend(self.naming("passed with an accepted finding", &accepted));
         for package in self.packages {
             let Some(remark) = package.row.review.as_ref().and_then(|review| review.unchecked.as_ref()) else { continue };
