@@ -98,10 +98,18 @@ fn plugin(name: &str, version: &str) -> String {
 
 /// Tags a parent POM with the `reviewed` plugins, and publishes one with the `published` plugins.
 fn release_parent(world: &World, version: &str, reviewed: &str, published: &str) {
-    let pom = |plugins: &str| {
+    release_settings(world, version, &build(reviewed), &build(published));
+}
+
+fn build(plugins: &str) -> String {
+    format!("<build><plugins>{plugins}</plugins></build>")
+}
+
+fn release_settings(world: &World, version: &str, reviewed: &str, published: &str) {
+    let pom = |settings: &str| {
         format!(
             "<project><groupId>org.example</groupId><artifactId>bravo</artifactId><version>{version}</version><packaging>pom</packaging>\
-             <scm><url>https://github.com/example/bravo</url></scm><build><plugins>{plugins}</plugins></build></project>"
+             <scm><url>https://github.com/example/bravo</url></scm>{settings}</project>"
         )
     };
     committed(&world.path("forge/bravo"), &[("pom.xml", pom(reviewed))], 100);
@@ -137,7 +145,7 @@ fn a_usual_difference_in_one_plugin_excuses_none_in_another() {
 
         let registry = format!("--registry=maven={}/maven/", world.server.url);
         let (_, diff, notes) = run(world.command(QUORATE).args(["diff", target, &registry]).args(world.locations()));
-        assert!(diff.contains(if published == usual { "checked      pom.xml" } else { "unexplained  pom.xml" }), "{diff}{notes}");
+        assert!(diff.contains(if published == usual { "unchecked    pom.xml" } else { "unexplained  pom.xml" }), "{diff}{notes}");
     }
 }
 
@@ -153,6 +161,28 @@ fn a_plugin_that_writes_a_parent_pom_explains_only_what_it_fills_in() {
         release_parent(&world, "1.0", &reviewed, published);
         let package = scanned(&world, &["pkg:maven/org.example/bravo@1.0?type=pom"]);
         assert_eq!(has_downgrade(&package, "unknown-setting"), *published != honest, "{published}: {package}");
+    }
+}
+
+#[test]
+fn a_parent_pom_with_a_value_that_its_commit_lacks_is_never_checked() {
+    let property = "<properties><a.version>6</a.version></properties>";
+    let [shaded, flattened] =
+        ["maven-shade-plugin", "flatten-maven-plugin"].map(|name| build(&(plugin(name, "1") + &plugin("a", "${a.version}"))));
+    let defined = flattened.clone() + property;
+    for (reviewed, published, expected) in [
+        (&defined, defined.clone(), "checked"),
+        (&defined, defined.replace("${a.version}", "6"), "unchecked"),
+        (&defined, defined.replace("${a.version}", "7"), "unexplained"),
+        (&defined, defined.replace("<plugins>", "<plugins combine.self='override'>"), "unchecked"),
+        (&flattened, defined.clone(), "unchecked"),
+        (&shaded, shaded.clone() + property, "unexplained"),
+    ] {
+        let world = World::new(Lock::Npm);
+        release_settings(&world, "1.0", reviewed, &published);
+        let package = scanned(&world, &["pkg:maven/org.example/bravo@1.0?type=pom"]);
+        assert_eq!(package["evidence"], expected, "{published}: {package}");
+        assert_eq!(has_downgrade(&package, "unknown-setting"), expected == "unexplained", "{published}: {package}");
     }
 }
 

@@ -14,11 +14,12 @@ use crate::contents::PackageFile;
 /// The settings of a manifest by their keys.
 pub(crate) type Settings = BTreeMap<String, String>;
 
-/// Returns the settings of a published manifest. Only those of npm and cargo have any.
+/// Returns the settings of a published manifest. Only those of npm, cargo and Maven have any.
 pub(crate) fn settings(manifest: &PackageFile) -> Settings {
     match manifest.path.as_str() {
         npm::MANIFEST => npm::settings::of(manifest.content()),
         cargo::MANIFEST => cargo::published_settings(manifest),
+        maven::pom::POM => maven::published_settings(manifest),
         _ => Settings::new(),
     }
 }

@@ -12,6 +12,7 @@ use quorate_normalize::{ArchiveMember, jar_manifest};
 use quorate_proto::account::Effect;
 use quorate_proto::result::Assist;
 
+use super::Settings;
 use crate::contents::file_kinds::{extension, file_name, is_inert, is_leftover};
 use crate::contents::{Contents, Declarations, Declared, Field, Loading, Manifests, PackageFile, PackagingRules, REGISTRY_ENTRY, Role};
 use crate::difference_weight::DifferenceWeight;
@@ -37,7 +38,9 @@ const ENTRY_POINTS: [&str; 8] = [
 /// The extensions of source files in JVM languages.
 pub const SOURCES: [&str; 4] = ["java", "kt", "scala", "groovy"];
 /// The plugins that publish a different POM than the one in the source.
-pub const POM_WRITERS: [&str; 2] = ["flatten-maven-plugin", "maven-shade-plugin"];
+pub const POM_WRITERS: [&str; 2] = [FLATTEN_PLUGIN, "maven-shade-plugin"];
+/// The only one of them that also writes parent POMs.
+const FLATTEN_PLUGIN: &str = "flatten-maven-plugin";
 
 /// The packaging rules of Maven.
 #[derive(Clone, Copy, Debug)]
@@ -50,6 +53,8 @@ struct Committed {
     dependencies: Vec<String>,
     /// Whether a tool writes the published POM, which may then have other dependencies than the committed POMs.
     is_written: bool,
+    /// Whether that tool also writes the settings of a parent POM.
+    has_written_settings: bool,
     own: Pom,
 }
 
@@ -122,9 +127,13 @@ impl PackagingRules for MavenPackaging {
         // In a parent POM, `${project.groupId}` resolves to the group of each child module, so the unresolved name is matched too.
         let names =
             |pom: Pom| pom.fields.into_iter().chain(pom.terms.into_iter().filter(|term| term.name.starts_with("${project.groupId}:")));
-        let is_written = source.text(POM).is_empty() || source.texts().any(|text| POM_WRITERS.iter().any(|plugin| text.contains(plugin)));
-        let own = Pom::parse(source.text(POM).as_bytes()).unwrap_or_default();
-        Some(Box::new(Committed { dependencies: poms.flat_map(names).map(|field| field.name).collect(), is_written, own }))
+        let is_written_by = |plugin: &str| source.text(POM).is_empty() || source.texts().any(|text| text.contains(plugin));
+        Some(Box::new(Committed {
+            dependencies: poms.flat_map(names).map(|field| field.name).collect(),
+            is_written: POM_WRITERS.into_iter().any(is_written_by),
+            has_written_settings: is_written_by(FLATTEN_PLUGIN),
+            own: Pom::parse(source.text(POM).as_bytes()).unwrap_or_default(),
+        }))
     }
 }
 
@@ -137,14 +146,25 @@ impl Declarations for Committed {
         }
     }
 
-    /// Only the settings of a parent POM matter, because no other project inherits those of a jar.
     fn unknown_settings(&self, _: &Contents, manifest: &PackageFile) -> BTreeSet<String> {
-        let parent = Pom::parse(manifest.content()).filter(|pom| manifest.path == POM && pom.extension() == "pom");
-        let Some(parent) = parent else { return BTreeSet::new() };
-        let mut keys = parent.inherited.differing(&self.own.inherited, [&parent.own.version, &self.own.own.version]);
-        keys.retain(|key| !self.is_written || !parent.inherited.may_be_rewritten(key, &self.own.inherited));
+        let Some(parent) = parent_pom(manifest) else { return BTreeSet::new() };
+        let mut keys = parent.differing_settings(&self.own);
+        keys.retain(|key| !self.has_written_settings || !parent.may_have_rewritten(key, &self.own));
         keys
     }
+
+    fn differing_settings(&self, _: &Contents, manifest: &PackageFile) -> BTreeSet<String> {
+        parent_pom(manifest).map(|parent| parent.differing_settings(&self.own)).unwrap_or_default()
+    }
+}
+
+/// Parses `manifest` if it is a parent POM. Only its settings matter, because no other project inherits those of a jar.
+fn parent_pom(manifest: &PackageFile) -> Option<Pom> {
+    Pom::parse(manifest.content()).filter(|pom| manifest.path == POM && pom.extension() == "pom")
+}
+
+pub(super) fn published_settings(manifest: &PackageFile) -> Settings {
+    parent_pom(manifest).map(|parent| parent.inherited).unwrap_or_default()
 }
 
 /// Returns whether `own`, a dependency name with a property that another POM defines, could resolve to `name`.
