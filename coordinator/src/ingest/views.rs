@@ -2,6 +2,7 @@
 //! share the verdicts that they have read.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use quorate_proto::declaration::{Declaration, VerifiedDeclaration};
@@ -18,6 +19,9 @@ use crate::store::{Store, StoreError, VerdictView};
 
 /// Number of rendered answers in the cache, a few KiB each.
 const RENDERED_KEPT: usize = 8_192;
+
+/// How long the cache keeps an answer that nobody asks for.
+const RENDERED_KEPT_FOR: Duration = Duration::from_mins(2);
 
 /// Number of verdicts that wait for a slow watcher. The stream of a slower one ends with an error.
 const WATCHERS_BEHIND_MAX: usize = 1_024;
@@ -67,7 +71,7 @@ pub enum VerdictEvent {
 impl Default for Views {
     fn default() -> Self {
         Self {
-            verdicts: Bounded::new(RENDERED_KEPT),
+            verdicts: Bounded::brief(RENDERED_KEPT, RENDERED_KEPT_FOR),
             stream: broadcast::channel(WATCHERS_BEHIND_MAX).0,
             logged: Bounded::new(LOGGED_KEPT),
             readers: Semaphore::new(READERS_MAX),
