@@ -113,7 +113,7 @@ pub(super) fn request_trim(cache: Cache, bytes_max: u64) {
 /// Removes what exceeds the limit of the cache, as soon as no build runs. Returns how long it took to measure the cache.
 fn make_room(cache: &Cache, bytes_max: u64) -> io::Result<Duration> {
     let began = Instant::now();
-    let fits = surplus(cache.parts()?, bytes_max).is_empty();
+    let fits = cache.size_bytes()? <= bytes_max;
     let measuring = began.elapsed();
     if !fits {
         let _closed = taken(|| cache.try_lock(ENTRANCE))?;
@@ -190,6 +190,7 @@ mod tests {
         let (cache, parts) = cache(dir.path());
         let folder_bytes = parts[1].metadata().unwrap().len();
         let are_there = || parts.each_ref().map(|path| path.exists());
+        assert_eq!(cache.size_bytes().unwrap(), 300 + folder_bytes);
         make_room(&cache, 300 + folder_bytes).unwrap();
         assert_eq!(are_there(), [true; 3]);
         make_room(&cache, 299 + folder_bytes).unwrap();

@@ -41,17 +41,33 @@ impl Cache {
 
     /// Everything in the cache except its locks and its [memory](super::memory). Leaves out what other processes remove meanwhile.
     pub fn parts(&self) -> io::Result<Vec<Part>> {
+        let mut parts = Vec::new();
+        self.for_each_path(|path| parts.extend(self.part(path)))?;
+        Ok(parts)
+    }
+
+    /// Returns the size of all [parts](Self::parts) without listing them, so that a larger cache needs no more memory.
+    pub fn size_bytes(&self) -> io::Result<u64> {
+        let mut bytes = 0;
+        self.for_each_path(|path| bytes += path.symlink_metadata().map_or(0, |meta| size_of(&path, &meta)))?;
+        Ok(bytes)
+    }
+
+    fn for_each_path(&self, mut visit: impl FnMut(PathBuf)) -> io::Result<()> {
         let toolchains = self.toolchains();
-        let mut paths = Vec::new();
         for folder in ["sha256", "incoming", "derived"] {
-            paths.extend(children(&self.root.join(folder))?);
+            for entry in fs::read_dir(self.root.join(folder))? {
+                let path = entry?.path();
+                if path != toolchains {
+                    visit(path);
+                }
+            }
         }
-        paths.retain(|path| *path != toolchains);
         // Toolchains are in a folder for each kind.
         for kind in children(&toolchains).unwrap_or_default() {
-            paths.extend(children(&kind).unwrap_or_default());
+            children(&kind).unwrap_or_default().into_iter().for_each(&mut visit);
         }
-        Ok(paths.into_iter().filter_map(|path| self.part(path)).collect())
+        Ok(())
     }
 
     pub(super) fn part(&self, path: PathBuf) -> Option<Part> {
