@@ -186,6 +186,37 @@ fn a_parent_pom_with_a_value_that_its_commit_lacks_is_never_checked() {
     }
 }
 
+#[test]
+fn only_a_pom_that_equals_its_commit_is_checked() {
+    let bom = "<project><groupId>org.example</groupId><artifactId>bravo</artifactId><version>1.0</version><packaging>pom</packaging>\n\
+        <name>Bravo</name><scm><url>https://github.com/example/bravo</url></scm>\n\
+        <profiles><profile><id>p</id><activation><jdk>5</jdk></activation></profile></profiles>\n\
+        <dependencyManagement><dependencies><dependency><artifactId>a</artifactId><version>2</version></dependency>\n\
+        <dependency><artifactId>b</artifactId><version>1.0</version></dependency></dependencies></dependencyManagement></project>\n";
+    let library = bom.replace(">pom<", ">jar<");
+    for (file, reviewed, published, expected) in [
+        ("pom.xml", bom, bom.to_owned(), "checked"),
+        ("pom.xml", bom, bom.replace('\n', "\r\n"), "checked"),
+        ("pom.xml", bom, library.replace(">2<", ">666<"), "unexplained"),
+        ("pom.xml", bom, bom.replace(">5<", ">[5,)<"), "unexplained"),
+        ("pom.xml", bom, bom.replace(">1.0<", ">666<"), "unexplained"),
+        ("pom.xml", bom, bom.replace(">2<", ">1.0<"), "unexplained"),
+        ("pom.xml", bom, bom.replace("Bravo", "Other"), "unchecked"),
+        ("pom.xml", bom, bom.replace("<jdk>5</jdk>", "<x:jdk xmlns:x='x'>5</x:jdk>"), "unchecked"),
+        ("pom.xml", &library, library.replace(">2<", ">666<"), "unchecked"),
+        ("pom.xml", &library, library.replace(">2<", ">1.0<"), "unchecked"),
+        ("build.gradle", "plugins { id 'java-platform' }", library.clone(), "unchecked"),
+    ] {
+        let world = World::new(Lock::Npm);
+        committed(&world.path("forge/bravo"), &[(file, reviewed)], 100);
+        git(&world.path("forge/bravo"), &["tag", "v1.0"]);
+        publish(&world, "1.0", ".pom", published.clone().into_bytes());
+        pin(&world, "1.0");
+        let package = scanned(&world, &["pkg:maven/org.example/bravo@1.0?type=pom"]);
+        assert_eq!(package["evidence"], expected, "{file}, {published}: {package}");
+    }
+}
+
 /// Publishes an honest 1.0, and lower and higher versions that match the tags of a stranger's repository.
 fn with_false_history() -> World {
     let world = World::new(Lock::Npm);

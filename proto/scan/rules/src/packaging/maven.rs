@@ -56,6 +56,8 @@ struct Committed {
     /// Whether that tool also writes the settings of a parent POM.
     has_written_settings: bool,
     own: Pom,
+    /// The text of `own`.
+    text: String,
 }
 
 impl PackagingRules for MavenPackaging {
@@ -133,6 +135,7 @@ impl PackagingRules for MavenPackaging {
             is_written: POM_WRITERS.into_iter().any(is_written_by),
             has_written_settings: is_written_by(FLATTEN_PLUGIN),
             own: Pom::parse(source.text(POM).as_bytes()).unwrap_or_default(),
+            text: source.text(POM).to_owned(),
         }))
     }
 }
@@ -146,25 +149,27 @@ impl Declarations for Committed {
         }
     }
 
-    fn unknown_settings(&self, _: &Contents, manifest: &PackageFile) -> BTreeSet<String> {
-        let Some(parent) = parent_pom(manifest) else { return BTreeSet::new() };
-        let mut keys = parent.differing_settings(&self.own);
-        keys.retain(|key| !self.has_written_settings || !parent.may_have_rewritten(key, &self.own));
+    fn unknown_settings(&self, published: &Contents, manifest: &PackageFile) -> BTreeSet<String> {
+        let pom = (manifest.path == POM).then(|| Pom::parse(manifest.content())).flatten();
+        // The commit's packaging counts too, because the uploader chooses the published one.
+        let is_parent = |pom: &Pom| pom.extension() == "pom" || self.own.extension() == "pom";
+        let Some(parent) = pom.filter(is_parent) else { return BTreeSet::new() };
+        let mut keys = parent.changed_settings(&self.own, &published.version);
+        keys.retain(|key| !self.has_written_settings || !parent.may_have_rewritten(key, &self.own, &published.version));
         keys
     }
 
     fn differing_settings(&self, _: &Contents, manifest: &PackageFile) -> BTreeSet<String> {
-        parent_pom(manifest).map(|parent| parent.differing_settings(&self.own)).unwrap_or_default()
+        let differs = manifest.path == POM && manifest.content() != self.text.as_bytes();
+        differs.then(|| POM.to_owned()).into_iter().collect()
     }
 }
 
-/// Parses `manifest` if it is a parent POM. Only its settings matter, because no other project inherits those of a jar.
-fn parent_pom(manifest: &PackageFile) -> Option<Pom> {
-    Pom::parse(manifest.content()).filter(|pom| manifest.path == POM && pom.extension() == "pom")
-}
-
+/// Returns the whole text of a POM as one setting, so that only an unchanged POM is checked.
+///
+/// No part of it is harmless, because a property can refer to any element, and Gradle even acts on a comment.
 pub(super) fn published_settings(manifest: &PackageFile) -> Settings {
-    parent_pom(manifest).map(|parent| parent.inherited).unwrap_or_default()
+    [(POM.to_owned(), manifest.content().iter().copied().map(char::from).collect())].into()
 }
 
 /// Returns whether `own`, a dependency name with a property that another POM defines, could resolve to `name`.

@@ -60,8 +60,8 @@ pub struct Pom {
     pub parent: Option<Coordinates>,
     packaging: String,
     has_gradle_module: bool,
-    /// The settings that a child project inherits. Only a parent POM has any.
-    pub(super) inherited: Settings,
+    /// The settings that a child project inherits.
+    inherited: Settings,
     /// The URLs in `<scm>`, followed by the project's home page.
     pub addresses: Vec<String>,
     /// The properties that the POM defines, plus `project.groupId`, `project.artifactId` and `project.version`.
@@ -101,7 +101,7 @@ impl Pom {
         Some(Self {
             packaging: text_of(project, "packaging"),
             has_gradle_module: text.contains("published-with-gradle-metadata"),
-            inherited: if text_of(project, "packaging") == "pom" { inherited::settings(project) } else { Settings::new() },
+            inherited: inherited::settings(project),
             addresses: scm.chain([text_of(project, "url")]).map(|text| filled(&text, &properties)).collect(),
             profiles: profiles().map(|profile| text_of(profile, "id")).collect(),
             modules: modules.map(content).collect(),
