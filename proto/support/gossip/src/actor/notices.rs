@@ -1,4 +1,4 @@
-//! Notices: checkpoints of logs and proofs of equivocation. Publishes own ones once, and passes received ones to the store.
+//! Notices: checkpoints of logs and proofs of equivocation. Gossips each one once, and passes received ones to the store.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -29,7 +29,7 @@ const STRANGER_CHECKS_MAX: usize = 16;
 /// peers drop duplicates.
 const PUBLISHED_MAX: usize = 4096;
 
-/// The published notices, and the number of received ones being checked.
+/// The notices that this peer has published or passed on, and the number of received ones being checked.
 #[derive(Debug, Default)]
 pub(super) struct Notices {
     published: BTreeSet<Digest>,
@@ -42,6 +42,8 @@ pub(super) struct CheckedNotice {
     source: PeerId,
     /// The gossip message with the notice. `None` if it came by feed sync.
     id: Option<MessageId>,
+    /// The identity of the notice, if it is a gossiped checkpoint.
+    checkpoint: Option<Digest>,
     outcome: Accepted,
     /// Whether this is the last notice of an answer.
     last: bool,
@@ -96,8 +98,9 @@ impl<S: FeedStore> Actor<S> {
         self.notices.checks += 1;
         let (store, checked) = (Arc::clone(&self.store), self.channels.checked.clone());
         tokio::spawn(async move {
+            let checkpoint = if let Notice::Checkpoint(note) = &notice { Some(Told::checkpoint(note.clone()).about) } else { None };
             let outcome = store.accept_notice(notice).await;
-            let _ = checked.send(CheckedNotice { source, id: Some(id), outcome, last: true }).await;
+            let _ = checked.send(CheckedNotice { source, id: Some(id), checkpoint, outcome, last: true }).await;
         });
     }
 
@@ -117,7 +120,7 @@ impl<S: FeedStore> Actor<S> {
         tokio::spawn(async move {
             for (index, notice) in notices.into_iter().enumerate() {
                 let outcome = store.accept_notice(notice).await;
-                let _ = checked.send(CheckedNotice { source, id: None, outcome, last: index + 1 == count }).await;
+                let _ = checked.send(CheckedNotice { source, id: None, checkpoint: None, outcome, last: index + 1 == count }).await;
             }
         });
     }
@@ -127,12 +130,16 @@ impl<S: FeedStore> Actor<S> {
         let (store, checked) = (Arc::clone(&self.store), self.channels.checked.clone());
         tokio::spawn(async move {
             let outcome = store.accept_beginning(wanted, beginning).await;
-            let _ = checked.send(CheckedNotice { source, id: None, outcome, last: true }).await;
+            let _ = checked.send(CheckedNotice { source, id: None, checkpoint: None, outcome, last: true }).await;
         });
     }
 
     pub(super) fn on_notice_checked(&mut self, checked: CheckedNotice) {
-        let CheckedNotice { source, id, outcome, last } = checked;
+        let CheckedNotice { source, id, checkpoint, mut outcome, last } = checked;
+        // The store forgets old checkpoints and then takes them as new, so a slow peer could keep them circulating for ever.
+        if outcome == Accepted::New && checkpoint.is_some_and(|about| !self.notices.published.insert(about)) {
+            outcome = Accepted::Duplicate;
+        }
         self.notices.checks -= usize::from(last);
         self.counters.count(Activity::Notice, name_of(outcome));
         self.credit(source, outcome);

@@ -156,7 +156,12 @@ impl FeedStore for MemoryStore {
     }
 
     async fn accept_notice(&self, notice: Notice) -> Accepted {
-        let Notice::FeedEquivocation(items) = notice else { return Accepted::Rejected(reason::UNKNOWN_LOG) };
+        let items = match notice {
+            Notice::FeedEquivocation(items) => items,
+            // This store keeps no checkpoints, so each is as new as one that a real store has forgotten.
+            Notice::Checkpoint(_) => return Accepted::New,
+            Notice::LogEquivocation(_) => return Accepted::Rejected(reason::UNKNOWN_LOG),
+        };
         let [first, second] = *items;
         let Ok(proof) = EquivocationProof::verify(first, second, &self.enrolled) else { return Accepted::Rejected(reason::BAD_NOTICE) };
         let mut state = self.state.lock().unwrap();
