@@ -13,6 +13,8 @@ use crate::secret;
 const CONNECT_MAX: Duration = Duration::from_secs(20);
 /// Longest pause within an answer.
 const SILENCE_MAX: Duration = Duration::from_mins(1);
+/// How long an unused connection is kept. A coordinator closes one after 30 seconds, and a request at that moment would fail.
+const IDLE_MAX: Duration = Duration::from_secs(20);
 const REDIRECTS_MAX: usize = 5;
 
 /// The address by which registries can reach the operator.
@@ -52,6 +54,7 @@ fn builder(answer_max: Duration) -> ClientBuilder {
         .tls_certs_merge(super::authorities::added())
         .connect_timeout(CONNECT_MAX)
         .read_timeout(SILENCE_MAX)
+        .pool_idle_timeout(IDLE_MAX)
         .timeout(answer_max)
         // The address of a private registry is no business of the host that it leads to.
         .referer(false)
