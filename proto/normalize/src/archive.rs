@@ -26,19 +26,39 @@ pub(crate) fn read_with<'a>(
     known: Option<&Reading<'a>>,
     tape: &mut Option<Tape>,
 ) -> Result<Reading<'a>, LimitError> {
+    let format = Format::of(file_name);
+    let hold = Hold::Manifests(format, limits.manifest_bytes_max);
+    let mut reading = read_and_lint(bytes, file_name, limits, hold, Beside { known, tape })?;
+    // In an incomplete archive, `RECORD` would seem to list missing files.
+    if reading.state == ReadState::Complete {
+        manifest::apply(&mut reading, format);
+    }
+    Ok(reading)
+}
+
+/// Reads and lints `bytes`, and keeps the contents that `hold` selects. Generated files are not canonicalised.
+pub(crate) fn read_holding<'a>(bytes: &'a [u8], file_name: &str, limits: &Limits, hold: Hold<'_>) -> Result<Reading<'a>, LimitError> {
+    read_and_lint(bytes, file_name, limits, hold, Beside { known: None, tape: &mut None })
+}
+
+fn read_and_lint<'a>(
+    bytes: &'a [u8],
+    file_name: &str,
+    limits: &Limits,
+    hold: Hold<'_>,
+    beside: Beside<'_, 'a>,
+) -> Result<Reading<'a>, LimitError> {
     Quantity::FileBytes.check(0, fields::len64(bytes), limits.file_bytes_max)?;
     let (container, format) = (Container::of(file_name), Format::of(file_name));
-    let hold = Hold::Manifests(format, limits.manifest_bytes_max);
-    let mut reading = read_container(bytes, container, limits, hold, Beside { known, tape })?;
+    let mut reading = read_container(bytes, container, limits, hold, beside)?;
     match container {
         // `deb` lints the nested archives itself, each for its own target.
         Container::Deb | Container::Opaque => {}
         _ if format == Format::Npm => lint::members(&mut reading, Target::StrippedFolder),
         _ => lint::members(&mut reading, Target::Folder),
     }
-    // In an incomplete archive, `RECORD` would seem to list missing files.
     if reading.state == ReadState::Complete {
-        manifest::apply(&mut reading, format, limits)?;
+        manifest::check_sizes(&reading, format, limits)?;
     }
     Ok(reading)
 }

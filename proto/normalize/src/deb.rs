@@ -156,7 +156,7 @@ fn read_part<'a>(
             inner = names.iter().filter_map(|name| name.strip_prefix(prefix.as_slice())).map(<[u8]>::to_vec).collect();
             Hold::Only(&inner, bytes_max)
         }
-        Hold::Manifests(..) => hold,
+        Hold::Manifests(..) | Hold::All(_) => hold,
     };
     tar::read((raw.data, codec), (style, None), limits, hold, &mut part)?;
     Quantity::Members.check(raw.offset, count64(&whole.members) + count64(&part.members), limits.members_max)?;

@@ -118,15 +118,16 @@ fn below_root(name: &[u8]) -> Option<&[u8]> {
     name.get(slash + 1..)
 }
 
+/// Checks the sizes of the generated files before any is parsed. The contents are already in memory, but parsing multiplies them.
+pub(crate) fn check_sizes(reading: &Reading<'_>, format: Format, limits: &Limits) -> Result<(), LimitError> {
+    let mut generated = reading.members.iter().filter(|member| known(format, member).is_some());
+    generated.try_for_each(|member| Quantity::ManifestBytes.check(0, member.content.summary.size, limits.manifest_bytes_max))
+}
+
 /// Lints and canonicalises the generated files of a package format, then frees the contents that [`reconcile`] does not need.
-pub(crate) fn apply(reading: &mut Reading<'_>, format: Format, limits: &Limits) -> Result<(), LimitError> {
+pub(crate) fn apply(reading: &mut Reading<'_>, format: Format) {
     let found: Vec<(usize, Generated)> =
         (0..).zip(&reading.members).filter_map(|(at, member)| Some((at, known(format, member)?))).collect();
-    // Check all sizes before any file is parsed. The contents are already in memory, but parsing multiplies them.
-    for &(at, _) in &found {
-        let size = reading.members.get(at).map_or(0, |member| member.content.summary.size);
-        Quantity::ManifestBytes.check(0, size, limits.manifest_bytes_max)?;
-    }
     for (at, generated) in found {
         let Some((pass, canonical)) = canonical(reading, at, generated) else { continue };
         if let Some(member) = reading.members.get_mut(at) {
@@ -139,7 +140,6 @@ pub(crate) fn apply(reading: &mut Reading<'_>, format: Format, limits: &Limits) 
     for member in reading.members.iter_mut().filter(|member| !known(format, member).is_some_and(Generated::is_reconciled)) {
         member.content.held = None;
     }
-    Ok(())
 }
 
 fn known(format: Format, member: &Member<'_>) -> Option<Generated> {

@@ -1,12 +1,13 @@
 //! Lists the members of one archive with their contents, for callers that compare them with something else than an archive.
 
+use std::cell::Cell;
 use std::collections::BTreeSet;
 
 use quorate_proto::Digest;
-use quorate_proto::comparison::{Anomaly, AnomalyKind, Executable};
+use quorate_proto::comparison::{Anomaly, Executable};
 
 use crate::limits::{LimitError, Limits};
-use crate::reading::{Container, Kind, ReadState};
+use crate::reading::{Container, Kind, Member, ReadState};
 use crate::unpack::Hold;
 use crate::{archive, executable, names};
 
@@ -57,30 +58,40 @@ pub fn members_with_structure(
     limits: &Limits,
     held_bytes_max: u64,
 ) -> Result<(Members, Structure), LimitError> {
-    let reading = archive::read(bytes, file_name, limits, None)?;
-    let mut sizes: Vec<_> = reading.members.iter().map(|member| member.content.summary.size).collect();
-    sizes.sort_unstable();
-    let mut total: u64 = 0;
-    let too_large = sizes.into_iter().find(|size| {
-        total = total.saturating_add(*size);
-        total > held_bytes_max
-    });
-    let each_max = too_large.map_or(held_bytes_max, |size| size.saturating_sub(1));
-    let wanted: BTreeSet<_> = reading.members.iter().map(|member| member.name.to_vec()).collect();
-    let again = archive::reread(bytes, reading.container, limits, Hold::Only(&wanted, each_max))?;
-    // Java's tools write arbitrary modes for directories.
-    let is_directory = |kind: Kind, name: &[u8]| kind == Kind::Directory || (kind == Kind::Special && name.ends_with(b"/"));
-    let all = again.members.into_iter().filter(|member| !is_directory(member.kind, &member.name)).map(|member| ArchiveMember {
+    let reading = archive::read_holding(bytes, file_name, limits, Hold::All(&Cell::new(held_bytes_max)))?;
+    let is_complete = reading.state == ReadState::Complete && reading.container != Container::Opaque;
+    let links = reading.members.iter().filter(|member| matches!(member.kind, Kind::Symlink | Kind::Hardlink));
+    let structure =
+        Structure { ambiguities: reading.findings.ambiguities(), links: links.map(|member| names::display(&member.name)).collect() };
+
+    let mut members = reading.members;
+    if members.iter().any(|member| !is_directory(member) && member.link.is_none() && member.content.held.is_none()) {
+        let each_max = largest_that_fits(&members, held_bytes_max);
+        let wanted: BTreeSet<_> = members.into_iter().map(|member| member.name.to_vec()).collect();
+        members = archive::reread(bytes, reading.container, limits, Hold::Only(&wanted, each_max))?.members;
+    }
+    let all = members.into_iter().filter(|member| !is_directory(member)).map(|member| ArchiveMember {
         name: names::display(&member.name),
         digest: member.link.as_deref().map_or(member.content.summary.digest, Digest::of),
         executable: executable::classify([&member]),
         content: member.link.or(member.content.held),
     });
-    let is_complete = reading.state == ReadState::Complete && reading.container != Container::Opaque;
-    let links = reading.members.iter().filter(|member| matches!(member.kind, Kind::Symlink | Kind::Hardlink));
-    let mut ambiguities = reading.findings.ambiguities();
-    // Installers unpack the members of a wheel whatever its `RECORD` lists.
-    ambiguities.retain(|anomaly| anomaly.kind != AnomalyKind::ManifestMismatch);
-    let structure = Structure { ambiguities, links: links.map(|member| names::display(&member.name)).collect() };
     Ok((Members { all: all.collect(), is_complete }, structure))
+}
+
+/// Java's tools write arbitrary modes for directories.
+fn is_directory(member: &Member<'_>) -> bool {
+    member.kind == Kind::Directory || (member.kind == Kind::Special && member.name.ends_with(b"/"))
+}
+
+/// Returns the size up to which all members together fit into `bytes_max`.
+fn largest_that_fits(members: &[Member<'_>], bytes_max: u64) -> u64 {
+    let mut sizes: Vec<_> = members.iter().map(|member| member.content.summary.size).collect();
+    sizes.sort_unstable();
+    let mut total: u64 = 0;
+    let too_large = sizes.into_iter().find(|size| {
+        total = total.saturating_add(*size);
+        total > bytes_max
+    });
+    too_large.map_or(bytes_max, |size| size.saturating_sub(1))
 }

@@ -213,7 +213,7 @@ impl TarReader<'_, '_, '_> {
 
     /// Reads a content and its padding. Returns `None` if the stream ends too early.
     fn content(&mut self, name: &[u8], size: u64) -> Result<Option<Content>, LimitError> {
-        let mut sink = Sink::new(self.hold.bytes_max(name));
+        let mut sink = Sink::new(self.hold.reserve(name, size));
         self.stream.begin_content(size, name, self.hold.bytes_max(name).is_some());
         let mut left = size;
         while left > 0 {

@@ -2,6 +2,7 @@
 //!
 //! Only the first bytes of a content are kept, or all of them on request. Knows nothing of the formats around a stream.
 
+use std::cell::Cell;
 use std::collections::BTreeSet;
 
 use flate2::{Decompress, FlushDecompress, Status};
@@ -25,6 +26,8 @@ pub(crate) enum Hold<'n> {
     Manifests(Format, u64),
     /// The members with these names, each up to this many bytes. Readers may skip all other contents.
     Only(&'n BTreeSet<Vec<u8>>, u64),
+    /// Every member of a tar or zip archive that fits into the number of bytes that are left.
+    All(&'n Cell<u64>),
 }
 
 impl Hold<'_> {
@@ -33,7 +36,15 @@ impl Hold<'_> {
         match self {
             Self::Manifests(format, max) => manifest::generated(*format, name).map(|_| *max),
             Self::Only(names, max) => names.contains(name).then_some(*max),
+            Self::All(_) => None,
         }
+    }
+
+    /// Works like [`Self::bytes_max`] for a member that declares its `size`, and counts that size as used.
+    pub(crate) fn reserve(&self, name: &[u8], size: u64) -> Option<u64> {
+        let Self::All(left) = self else { return self.bytes_max(name) };
+        left.set(left.get().checked_sub(size)?);
+        Some(size)
     }
 
     /// Returns whether the content of a member may be skipped.

@@ -164,7 +164,7 @@ impl<'a> Unpacker<'_, 'a, '_> {
         if self.hold.skips(central.name) {
             return (Content::unread(), None);
         }
-        let held_max = if kind == Kind::Symlink { Some(LINK_BYTES_MAX) } else { self.hold.bytes_max(central.name) };
+        let held_max = if kind == Kind::Symlink { Some(LINK_BYTES_MAX) } else { self.hold.reserve(central.name, central.size) };
         let (content, outcome) = match self.known.find(central.name, data, central) {
             Some(known) if held_max.is_none() || known.0.held.is_some() => known,
             _ => self.unpack(central, data, held_max),
