@@ -31,7 +31,7 @@ from workload.servers import Request, Server, git_host, npm_registry
 TIME_RATIO_MAX = 1.5
 REQUESTS_PER_REPOSITORY_MAX = 4
 SECOND_SCAN_SECONDS_MAX = 1
-MEBIBYTES_MAX = 500
+MEBIBYTES_MAX = 400
 REFUSE_EVERY = 20
 EXAMPLES_MAX = 5
 OPTIONAL_STEPS = ("clones", "second", "rate-limit", "all-history")
@@ -192,9 +192,12 @@ def first_scan_rows(project: Project, first: Scan) -> Iterator[Row]:
         yield Row("fetches that a mirror could not serve", str(len(failed)), details=(counted(request.subject for request in failed),))
     if project.registry:
         yield Row("registry requests", str(len(first.registry_requests)), details=traffic(first.registry_requests))
-    yield Row(
-        "peak memory of the largest process", f"{first.mebibytes:.0f} MiB", f"at most {MEBIBYTES_MAX}", first.mebibytes <= MEBIBYTES_MAX
-    )
+    yield memory_row(first)
+
+
+def memory_row(scan: Scan) -> Row:
+    is_met = scan.mebibytes <= MEBIBYTES_MAX
+    return Row("peak memory of the largest process", f"{scan.mebibytes:.0f} MiB", f"at most {MEBIBYTES_MAX}", is_met)
 
 
 def release_of(package: Json) -> str:
@@ -280,6 +283,20 @@ def run_project(name: str, options: argparse.Namespace) -> int:
     return missed
 
 
+def run_lock_file(options: argparse.Namespace) -> int:
+    """Prints the memory that a first scan of `--lock-file` takes, and returns the number of missed goals."""
+    mirrors = Mirrors(options.mirrors, options.mirror_ends_file)
+    project = Project("lock-file", options.lock_file.name, options.lock_file.read_text(), {}, mirrors.locate)
+    public = min(mirrors.directories.values())
+    with git_host(lambda name: public if name == PUBLIC_REPOSITORY else mirrors.locate(name)) as git, npm_registry(None) as registry:
+        first = Bench(project, options, git, registry).scan("first")
+    results = counted(f"{package['status']} ({package.get('evidence', 'no evidence')})" for package in first.packages)
+    print(f"{options.lock_file}: {len(first.packages)} packages")
+    print(Row("first scan", f"{first.seconds:.1f} s, {first.cpu_seconds:.1f} CPU s", details=(results,)))
+    print(memory := memory_row(first))
+    return int(not memory.is_met)
+
+
 def build_quorate() -> Path:
     command = ["cargo", "build", "--release", "--locked", "-p", "quorate-client", "--bin", "quorate"]
     output = subprocess.check_output([*command, "--message-format=json-render-diagnostics"], cwd=ROOT, text=True)
@@ -295,6 +312,7 @@ def parse_options() -> argparse.Namespace:
     add = parser.add_argument
     add("--quorate", type=absolute, metavar="BINARY", help="the program to measure (default: make an optimised build)")
     add("--project", action="append", choices=[*LOCKS, "generated"], help="can be repeated (default: all; the real ones need --mirrors)")
+    add("--lock-file", type=absolute, metavar="FILE", help="measure the memory for this real lock file instead; needs --mirrors")
     add("--packages", type=int, default=FULL_SIZE, metavar="N", help="size of the generated project (default: %(default)s)")
     add("--mirrors", metavar="TEMPLATE", help="path of each real repository's git directory, with {owner} and {name}")
     add("--mirror-ends-file", type=absolute, metavar="FILE", help="the file for the scan's `--git-mirror-ends-file`")
@@ -304,7 +322,7 @@ def parse_options() -> argparse.Namespace:
     add("--scan-option", action="append", default=[], metavar="OPTION", help="for every scan, such as `--scan-option=--time-limit=60`")
     options = parser.parse_args()
     options.project = options.project or [*LOCKS, "generated"]
-    if not options.mirrors and set(options.project) & set(LOCKS):
+    if not options.mirrors and (options.lock_file or set(options.project) & set(LOCKS)):
         parser.error("the real projects need --mirrors; to measure only the generated project, use `--project generated`")
     if options.packages < PACKAGES_MIN:
         parser.error(f"--packages must be at least {PACKAGES_MIN}")
@@ -320,7 +338,7 @@ def main() -> int:
     options.quorate = options.quorate or build_quorate()
     with tempfile.TemporaryDirectory() as temporary:
         options.work = options.work or Path(temporary)
-        missed = sum(run_project(name, options) for name in options.project)
+        missed = run_lock_file(options) if options.lock_file else sum(run_project(name, options) for name in options.project)
     skipped = f" Skipped: {', '.join(options.skip)}." if options.skip else ""
     print(f"Goals missed: {missed}.{skipped}")
     return 1 if missed else 0
