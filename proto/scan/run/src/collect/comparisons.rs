@@ -13,7 +13,7 @@ use crate::select::project::Packages;
 use crate::settings::options::ScanOptions;
 use crate::work::failure::require_git;
 use crate::work::progress::Progress;
-use crate::work::runner::Runner;
+use crate::work::runner::{Runner, interleaved};
 use crate::work::workspace::Workspace;
 use task::Task;
 
@@ -40,7 +40,7 @@ pub(super) async fn compare(
     });
     let mut findings = Findings::new();
     let tasks = Task::unattested(tasks.filter(|task| !task.has_verdicts()).collect(), options, &mut findings).await?;
-    let tasks = Task::unsettled(tasks, &mut findings);
+    let tasks = interleaved(Task::unsettled(tasks, &mut findings), |task| task.package.namespace());
     if tasks.is_empty() {
         return Ok(findings);
     }

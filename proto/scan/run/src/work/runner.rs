@@ -109,6 +109,22 @@ impl Runner {
     }
 }
 
+/// Spreads the tasks of each group evenly over the whole list.
+///
+/// The packages of one scope often share a repository. Started together, they would all hold their memory while they wait for it.
+pub(crate) fn interleaved<T>(tasks: Vec<T>, group_of: impl Fn(&T) -> String) -> Vec<T> {
+    let total = tasks.len();
+    let mut sizes: HashMap<String, usize> = HashMap::new();
+    let mut ranked = Vec::new();
+    for task in tasks {
+        let size = sizes.entry(group_of(&task)).or_default();
+        ranked.push((*size, task));
+        *size += 1;
+    }
+    ranked.sort_by_cached_key(|(rank, task)| rank * total / sizes[&group_of(task)]);
+    ranked.into_iter().map(|(_, task)| task).collect()
+}
+
 #[cfg(test)]
 mod tests {
     #![expect(clippy::unwrap_used, reason = "tests")]
@@ -117,6 +133,12 @@ mod tests {
     use tokio::sync::Notify;
 
     use super::*;
+
+    #[test]
+    fn a_group_is_spread_out_and_keeps_its_order() {
+        let tasks = interleaved(vec!["a1", "a2", "b1", "b2", "b3", "b4"], |task| task[..1].to_owned());
+        assert_eq!(tasks, ["a1", "b1", "b2", "a2", "b3", "b4"]);
+    }
 
     #[tokio::test]
     async fn a_task_overtakes_slow_ones_only_if_that_is_allowed() {
