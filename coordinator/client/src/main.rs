@@ -46,6 +46,11 @@ use crate::output::exit::Exit;
 #[global_allocator]
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 
+/// The allocator of glibc keeps what each thread has once used, which almost doubles the memory of a scan.
+#[cfg(not(all(feature = "jemalloc", not(target_env = "msvc"))))]
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 /// Windows gives the main thread only 1 MiB, which is too little for an unoptimised scan.
 const STACK_BYTES: usize = 16 << 20;
 

@@ -27,6 +27,7 @@ pub mod version;
 mod access;
 pub(crate) mod batch;
 mod blobs;
+mod commit_reader;
 mod content;
 mod descent;
 mod fetched;
@@ -40,6 +41,7 @@ mod host;
 mod inspect;
 mod lacks;
 mod listing;
+pub(crate) mod on_demand;
 mod ownership;
 mod revisions;
 pub mod scope;
@@ -326,9 +328,9 @@ impl Search<'_> {
                 self.misses.insert(0, Miss::ForeignCommit { address: self.target.address.clone(), commit: commit.to_owned() });
                 return Ok(());
             }
-            // The commit is probably the source, so fetch all of its files in one request instead of its manifests first.
+            // The commit is probably the source, so fetch its files in one request instead of its manifests first.
             if self.target.blobs.is_partial() && self.target.repository().find_commit(commit).await?.is_some() {
-                self.target.blobs.complete(commit).await?;
+                on_demand::prepare(&self.target.blobs, &[commit]).await?;
             }
             self.inspector.restart_clock();
             inspection = self.inspect(commit).await?;
@@ -458,7 +460,7 @@ impl Search<'_> {
 
     async fn candidate(&self, found: &Found, is_younger: bool, keys: &SourceKeys) -> Result<Candidate, GitError> {
         let commit = &found.inspection.commit;
-        self.target.blobs.complete(&commit.id).await?;
+        on_demand::prepare(&self.target.blobs, &[&commit.id]).await?;
         let mut candidate = self.target.candidate(commit, found.by, found.tag.as_ref(), keys).await?;
         let directory = found.inspection.package.as_ref().map(|package| package.directory.clone()).ok();
         candidate.source.directory = directory.clone().filter(|directory| !directory.is_empty());

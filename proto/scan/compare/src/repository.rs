@@ -16,6 +16,7 @@ mod filters;
 pub mod history;
 pub(crate) mod memo;
 pub mod objects;
+mod readers;
 pub mod remote;
 pub mod submodules;
 #[cfg(target_os = "linux")]
@@ -85,7 +86,7 @@ impl Repository {
     /// Lists all tags.
     pub async fn tags(&self) -> Result<Vec<Tag>, GitError> {
         let format = "--format=%(refname) %(objectname) %(*objectname)";
-        let text = self.git(&["for-each-ref", format, "refs/tags"]).await?;
+        let text = self.list_refs(&["for-each-ref", format, "refs/tags"]).await?;
         Ok(tags_in(&text))
     }
 

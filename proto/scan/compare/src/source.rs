@@ -7,16 +7,13 @@
 
 pub mod miss;
 
-use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use quorate_proto::result::{FoundBy, Source, SourceKind};
 use quorate_proto::{Digest, FileName};
 use quorate_registries::RegistryError;
-use quorate_rules::git::attributes::Checkouts;
-use quorate_rules::origins::commit_files::{CommitListing, CommitReader};
 
-use crate::repository::{GitError, Repository, or_nothing};
+use crate::repository::{GitError, Repository};
 use crate::tarball::{self, UnpackError};
 
 /// The maximum size of a source archive, in bytes.
@@ -258,38 +255,6 @@ pub enum DebianError {
     /// This machine has no Debian mirror configured, or lacks Debian's archive keys.
     #[error("{0}")]
     Absent(String),
-}
-
-impl CommitReader for Candidate {
-    type Error = GitError;
-
-    async fn listing(&self) -> Result<Option<CommitListing>, GitError> {
-        let Material::Commit { repository, commit, submodules } = &self.material else { return Ok(None) };
-        let directory = self.directory.as_ref().map(|directory| directory.display().to_string());
-        let mut listing = CommitListing { entries: repository.entries(commit).await?, submodules: Vec::new(), directory };
-        for submodule in submodules {
-            listing.submodules.push((submodule.path.clone(), submodule.repository.entries(&submodule.commit).await?));
-        }
-        Ok(Some(listing))
-    }
-
-    async fn contents(&self, ids: &[&str], bytes_max: u64) -> Result<Vec<Option<Vec<u8>>>, GitError> {
-        match &self.material {
-            Material::Commit { repository, .. } => repository.objects(ids, bytes_max).await,
-            Material::Archive { .. } | Material::Files(_) => Ok(vec![None; ids.len()]),
-        }
-    }
-
-    async fn checkouts(&self, paths: &[&str]) -> Result<Checkouts, GitError> {
-        let Material::Commit { repository, commit, .. } = &self.material else { return Ok(Checkouts::default()) };
-        // If git refuses to check out the commit, the empty answer excuses no file.
-        or_nothing(repository.checkouts(commit, paths).await)
-    }
-
-    async fn export_ignored(&self, paths: &[&str]) -> Result<BTreeSet<String>, GitError> {
-        let Material::Commit { repository, commit, .. } = &self.material else { return Ok(BTreeSet::new()) };
-        or_nothing(repository.export_ignored(commit, paths).await)
-    }
 }
 
 #[cfg(test)]

@@ -267,11 +267,17 @@ impl Contents {
     /// If the archive cannot be read completely, the whole archive is added as one more code file, so that the unread part counts as
     /// unexplained.
     pub fn of(bytes: &[u8], file: &str, version: &str, packaging: &dyn PackagingRules) -> Self {
-        Self::with_structure(bytes, file, version, packaging).0
+        Self::with_structure(bytes, file, version, packaging, BlobIds::of).0
     }
 
-    /// Works like [`Self::of`], and also returns the structure of the archive.
-    pub fn with_structure(bytes: &[u8], file: &str, version: &str, packaging: &dyn PackagingRules) -> (Self, Structure) {
+    /// Works like [`Self::of`], and also returns the structure of the archive. `ids_of` lets the caller cache [`BlobIds::of`].
+    pub fn with_structure(
+        bytes: &[u8],
+        file: &str,
+        version: &str,
+        packaging: &dyn PackagingRules,
+        ids_of: fn(&[u8], Digest) -> BlobIds,
+    ) -> (Self, Structure) {
         let (mut read, structure) = members_with_structure(bytes, file, &Limits::default(), HELD_BYTES_MAX).unwrap_or_default();
         if !read.is_complete {
             let (name, content) = packaging.single(file).map_or((file, None), |path| (path, Some(bytes.into())));
@@ -281,9 +287,10 @@ impl Contents {
         let member = |packed: ArchiveMember| {
             let parts: Vec<_> = packed.name.split('/').filter(|part| !matches!(*part, "" | ".")).collect();
             let path = parts[usize::from(has_top_folder && parts.len() > 1)..].join("/");
-            let mut blobs = packed.content.as_deref().map(|content| BlobIds::of(content, packed.digest).all()).unwrap_or_default();
+            let mut blobs = packed.content.as_deref().map(|content| ids_of(content, packed.digest).all()).unwrap_or_default();
             blobs.extend(packed.content.iter().flat_map(|content| blobs_of_wheel_script(&path, content)));
-            let text = packed.content.as_deref().and_then(|content| std::str::from_utf8(content).ok());
+            let stamped = packed.content.as_deref().filter(|content| memchr::memmem::find(content, version.as_bytes()).is_some());
+            let text = stamped.and_then(|content| std::str::from_utf8(content).ok());
             PackageFile {
                 key: path.replace(version, OWN_VERSION),
                 unstamped: text.map_or(packed.digest, |text| Digest::of(text.replace(version, OWN_VERSION).as_bytes())),

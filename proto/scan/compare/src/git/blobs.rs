@@ -2,8 +2,10 @@
 
 use std::collections::BTreeSet;
 
+use data_encoding::HEXLOWER;
 use quorate_proto::Digest;
-use quorate_registries::cache::Cache;
+use quorate_registries::cache::{Cache, CacheLock};
+use quorate_registries::secret::redacted;
 
 use super::access::Access;
 use crate::repository::{EntryKind, GitError, Repository};
@@ -21,6 +23,12 @@ impl Blobs {
     /// Returns whether the repository is a cached partial clone, which may be missing blobs.
     pub(super) fn is_partial(&self) -> bool {
         self.url.is_some() && self.repository.is_partial()
+    }
+
+    /// Locks the repository if it is a cached clone.
+    pub(super) async fn lock(&self) -> Result<Option<CacheLock>, GitError> {
+        let Some(url) = &self.url else { return Ok(None) };
+        lock(url, &self.cache).await.map(Some).map_err(|source| GitError::Run { command: "fetch".to_owned(), source })
     }
 
     /// Fetches the blobs in `ids` that the cached clone is missing. The caller must hold the clone's lock.
@@ -85,4 +93,14 @@ impl Blobs {
         stored.map_err(|source| GitError::Run { command: "rev-list".to_owned(), source })?;
         Ok(index)
     }
+}
+
+/// Locks the cached clone of the repository at `url`.
+pub(super) async fn lock(url: &str, cache: &Cache) -> std::io::Result<CacheLock> {
+    let (cache, name) = (cache.clone(), copy_name(url));
+    tokio::task::spawn_blocking(move || cache.lock(&name)).await.map_err(std::io::Error::other)?
+}
+
+pub(super) fn copy_name(url: &str) -> String {
+    format!("git-{}", HEXLOWER.encode(&Digest::of(redacted(url).as_bytes()).as_bytes()[..16]))
 }

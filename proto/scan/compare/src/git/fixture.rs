@@ -11,6 +11,7 @@ use quorate_registries::cache::Cache;
 
 use super::{Direct, GitAccess, Mirror};
 use crate::notes::now;
+use crate::repository::Repository;
 use crate::{Inspector, Services};
 
 pub(crate) const ADA: &str = "Ada <ada@keeper.example>";
@@ -76,6 +77,16 @@ impl Fixture {
         let path = self.folder.path().join("registry").join(path);
         std::fs::create_dir_all(path.parent().unwrap()).unwrap();
         std::fs::write(path, content).unwrap();
+    }
+
+    /// Opens the only cached clone, without updating it.
+    pub(crate) fn cached_clone(&self) -> Repository {
+        std::fs::read_dir(self.services.cache.derived("")).unwrap().find_map(|entry| Repository::open(&entry.unwrap().path())).unwrap()
+    }
+
+    /// Creates an inspector that takes every release as older than all cooldowns.
+    pub(crate) fn settled_inspector(&self) -> Inspector {
+        Inspector::new(self.services.clone()).unwrap().in_one_batch().skipping_signals_before(Some(now()))
     }
 
     /// Replaces the cached clone by an empty one for which fetching the history has just exceeded the size limit.

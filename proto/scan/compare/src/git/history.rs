@@ -1,5 +1,7 @@
 //! Searches the history of the package manifest for the range of commits in which it declared the wanted version.
 
+use std::collections::BTreeSet;
+use std::ops::RangeInclusive;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,6 +21,8 @@ pub(super) const SEARCH_MAX: Duration = Duration::from_secs(90);
 pub(super) const CLOCKS_APART: Duration = Duration::from_hours(1);
 /// Limits how many commits that add or remove the version string are inspected.
 const COMMITS_MAX: &str = "--max-count=24";
+/// The start of a search is rounded down to a multiple of 90 days, so that the searches for many releases share one cached answer.
+const SHARED_SECONDS: i64 = 90 * 86_400;
 /// Maximum number of commits made after the release to inspect.
 const LATE_MAX: usize = 8;
 
@@ -91,7 +95,8 @@ pub(super) fn git_date(seconds: i64) -> String {
 ///
 /// First come the newest commits that still had that version before the release, then the commits that introduced the version.
 pub(super) async fn commits(inspector: &mut CommitInspector<'_>, extent: Extent<'_>) -> Result<Vec<String>, GitError> {
-    let touched = touching(inspector, bounds(inspector), extent).await?;
+    let until = inspector.wanted.published_at.map_or(i64::MAX, |published| published.plus(CLOCKS_APART).unix_seconds());
+    let touched = touching(inspector, extent.since.map_or(i64::MIN, Timestamp::unix_seconds)..=until, extent).await?;
     let (mut last, mut first) = (Vec::new(), Vec::new());
     for commit in &touched {
         if changes_version_of_sibling(inspector, commit).await? {
@@ -118,7 +123,7 @@ pub(super) async fn commits(inspector: &mut CommitInspector<'_>, extent: Extent<
         last.insert(0, newest);
     }
     last.extend(first);
-    let mut seen = std::collections::BTreeSet::new();
+    let mut seen = BTreeSet::new();
     last.retain(|id| seen.insert(id.clone()));
     Ok(last)
 }
@@ -141,8 +146,8 @@ async fn changes_version_of_sibling(inspector: &mut CommitInspector<'_>, commit:
 /// Such a commit exists when a project has rewritten its history and committed the released files again.
 pub(super) async fn late(inspector: &mut CommitInspector<'_>) -> Result<Option<Arc<InspectedCommit>>, GitError> {
     let Some(published) = inspector.wanted.published_at else { return Ok(None) };
-    let after = format!("--since={}", git_date(published.plus(CLOCKS_APART).unix_seconds()));
-    let touched = touching(inspector, everywhere(Some(after)), Extent::widest(inspector).await?).await?;
+    let after = published.plus(CLOCKS_APART).unix_seconds()..=i64::MAX;
+    let touched = touching(inspector, after, Extent::widest(inspector).await?).await?;
     for commit in touched.iter().rev().take(LATE_MAX) {
         if inspector.holds(&commit.id).await? {
             return inspector.inspect(&commit.id).await.map(Some);
@@ -151,26 +156,33 @@ pub(super) async fn late(inspector: &mut CommitInspector<'_>) -> Result<Option<A
     Ok(None)
 }
 
-/// Returns the commits that add or remove the version string in a manifest.
-async fn touching(inspector: &CommitInspector<'_>, mut args: Vec<String>, extent: Extent<'_>) -> Result<Vec<Logged>, GitError> {
-    args.extend(extent.since.map(|since| format!("--since={}", git_date(since.unix_seconds()))));
-    args.push("--".to_owned());
-    args.extend(inspector.wanted.manifest.files().iter().flat_map(|file| extent.manifests(file)));
+/// Returns the commits in a `period` of Unix seconds that add or remove the version string in a manifest.
+///
+/// The costly part, the list of changes to manifests, depends neither on the version nor on the period, so it is usually cached.
+async fn touching(inspector: &CommitInspector<'_>, period: RangeInclusive<i64>, extent: Extent<'_>) -> Result<Vec<Logged>, GitError> {
+    let repository = &inspector.blobs.repository;
+    let mut paths = vec!["--".to_owned()];
+    paths.extend(inspector.wanted.manifest.files().iter().flat_map(|file| extent.manifests(file)));
     if inspector.wanted.versions == VersionRule::Pep440 {
-        args.extend(PYTHON_VERSION_FILES.iter().map(|file| extent.files(file)));
+        paths.extend(PYTHON_VERSION_FILES.iter().map(|file| extent.files(file)));
     }
-    let args: Vec<&str> = args.iter().map(String::as_str).collect();
-    if inspector.blobs.is_partial() {
-        let versions = inspector.blobs.repository.changed_blobs(&args, SEARCH_MAX.min(inspector.left())).await?;
-        let ids: Vec<_> = versions.iter().map(String::as_str).collect();
-        for some in ids.chunks(BLOBS_AT_ONCE_MAX) {
-            inspector.check_time()?;
-            inspector.blobs.fetch(some).await?;
-        }
+    let since = extent.since.map(|since| format!("--since={}", git_date(since.unix_seconds() / SHARED_SECONDS * SHARED_SECONDS)));
+    let revisions = everywhere(since);
+    let args: Vec<&str> = revisions.iter().chain(&paths).map(String::as_str).collect();
+    let mut changes = repository.changes(&args, SEARCH_MAX.min(inspector.left())).await?;
+    changes.retain(|change| period.contains(&change.committed_at));
+
+    let ids: BTreeSet<&str> = changes.iter().flat_map(|change| &change.blobs).map(String::as_str).collect();
+    for some in Vec::from_iter(ids).chunks(BLOBS_AT_ONCE_MAX) {
+        inspector.check_time()?;
+        inspector.blobs.fetch(some).await?;
     }
     let text = format!("-S{}", inspector.wanted.version);
-    let args = [&[COMMITS_MAX, &text][..], &args].concat();
-    inspector.blobs.repository.log(&args, SEARCH_MAX.min(inspector.left())).await
+    // `--no-walk` must follow `--max-count`, which switches it off.
+    let options = [COMMITS_MAX, &text, "--full-history", "--no-walk=unsorted"];
+    let args: Vec<&str> = options.into_iter().chain(paths.iter().map(String::as_str)).collect();
+    let commits: Vec<&str> = changes.iter().map(|change| change.commit.as_str()).collect();
+    repository.log_of(&commits, &args, SEARCH_MAX.min(inspector.left())).await
 }
 
 /// Returns the newest commit made before the release, or `None` if the publication time is unknown.

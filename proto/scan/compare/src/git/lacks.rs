@@ -3,7 +3,7 @@
 
 use std::collections::HashSet;
 
-use super::PublishedMember;
+use super::{PublishedMember, on_demand};
 use crate::repository::{Entry, EntryKind, GitError, Repository};
 use crate::source::Lack;
 
@@ -22,6 +22,11 @@ pub(super) async fn of(repository: &Repository, commit: &str, members: &[Publish
     let mut entries = repository.entries(commit).await?;
     let submodules = entries.iter().filter(|entry| entry.kind == EntryKind::Submodule);
     let mut lacks: Vec<Lack> = submodules.map(|entry| Lack::Submodule(entry.path.clone())).collect();
+    // The other parts matter only for a checkout.
+    if on_demand::is_active() {
+        lacks.truncate(LISTED_MAX);
+        return Ok(lacks);
+    }
     let files: Vec<_> = entries.iter().filter(|entry| entry.kind != EntryKind::Submodule).collect();
     let sizes = repository.sizes(&files.iter().map(|entry| entry.id.as_str()).collect::<Vec<_>>()).await?;
     let missing = files.iter().zip(sizes).filter(|(_, size)| size.is_none());

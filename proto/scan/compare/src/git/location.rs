@@ -11,8 +11,8 @@ use super::access::{Access, on_same_host};
 use super::listing::ForgeListing;
 use super::mirror::in_any_case;
 pub use super::mirror::{Location, Mirror, MirrorError};
-use super::target::{self, Target};
-use super::{GitAccess, Wanted, scope};
+use super::target::Target;
+use super::{GitAccess, Wanted, blobs, scope};
 use crate::git::address::{Forge, repository};
 use crate::repository::{GitError, Repository};
 use crate::source::ResolveError;
@@ -134,7 +134,7 @@ impl GitAccess {
             };
             // Take the lock before reading the listing. Jobs that wait for the lock then share one new listing, and no job can reset
             // the clone to an older listing.
-            let lock = target::lock(&url, cache).await?;
+            let lock = blobs::lock(&url, cache).await?;
             let access = Access { url: &url, cache };
             let stored = ForgeListing::load(&url, cache).filter(|listing| self.may_use(listing, age));
             let is_stored = stored.as_ref().is_some_and(|listing| !listing.is_since(scope::began()));

@@ -33,22 +33,25 @@ pub(super) const EMPTY_BLOB: &str = "e69de29bb2d1d6434b8b29ae775ad8c2e48c5391";
 /// Source directory prefixes that packaging tools strip from file paths.
 const LAYOUTS: [&str; 4] = ["", "src/", "lib/", "src/main/java/"];
 
-/// A cache of blob IDs, keyed by the content's SHA-256, which is much faster to compute than the IDs.
+/// A cache of blob IDs, keyed by the content's SHA-256.
 ///
 /// The cache pays off because most files recur unchanged in the previous releases that are also checked.
-static NAMES: Recent<PublishedMember> = Recent::brief(32 << 20, Duration::from_mins(3));
+static BLOB_IDS: Recent<BlobIds> = Recent::brief(8 << 20, Duration::from_mins(3));
+
+/// Works like [`BlobIds::of`], with a cache.
+pub(crate) fn cached_blob_ids(content: &[u8], digest: Digest) -> BlobIds {
+    BLOB_IDS.get(digest).unwrap_or_else(|| {
+        let ids = BlobIds::of(content, digest);
+        BLOB_IDS.keep(digest, ids.clone(), 3 * EMPTY_BLOB.len());
+        ids
+    })
+}
 
 impl PublishedMember {
     /// Describes a published file, computing its blob IDs from `content`.
     pub fn of(path: impl Into<String>, content: &[u8], executable: bool) -> Self {
-        let digest = Digest::of(content);
-        let names = NAMES.get(digest).unwrap_or_else(|| {
-            let ids = BlobIds::of(content, digest);
-            let names = Self { path: String::new(), blob: ids.exact, lf_blob: ids.with_lf, lfs_blob: ids.lfs_pointer, executable: false };
-            NAMES.keep(digest, names.clone(), 3 * EMPTY_BLOB.len());
-            names
-        });
-        Self { path: path.into(), executable, ..names }
+        let ids = cached_blob_ids(content, Digest::of(content));
+        Self { path: path.into(), blob: ids.exact, lf_blob: ids.with_lf, lfs_blob: ids.lfs_pointer, executable }
     }
 
     /// Returns the blob ID under which a repository most likely stores this file: the LF variant, if there is one.

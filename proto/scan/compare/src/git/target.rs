@@ -1,6 +1,7 @@
 //! A repository that is open for a search: either a local mirror directory, or a cached clone of a remote repository.
 //!
-//! A cached clone starts with only the wanted commits and their files. When a search needs the history, it is fetched without blobs. From
+//! A cached clone starts with only the wanted commits, and their files unless a comparison reads those on demand.
+//! When a search needs the history, it is fetched without blobs. From
 //! the clone's second use on, a single fetch both updates it and yields the branches and tags, so `git ls-remote` is not needed. A corrupt
 //! clone is replaced.
 
@@ -9,25 +10,26 @@ use std::path::Path;
 use std::time::Duration;
 
 use super::signature::{self, SourceKeys};
-use data_encoding::HEXLOWER;
 use quorate_proto::Digest;
 use quorate_proto::result::{FoundBy, Source, SourceKind, is_commit};
 use quorate_registries::cache::{Cache, CacheLock};
 use quorate_registries::secret::redacted;
 
 use super::access::Access;
-use super::blobs::Blobs;
-use super::{VersionRule, Wanted, batch, scope, tags};
+use super::blobs::{Blobs, copy_name};
+use super::{VersionRule, Wanted, batch, on_demand, scope, tags};
 use crate::definition::Field;
 use crate::repository::history::OWN;
 use crate::repository::remote::{self, Depth};
-use crate::repository::{Commit, GitError, Repository, Tag};
+use crate::repository::{Commit, GitError, Repository, Tag, or_nothing};
 use crate::source::{Candidate, Material, ResolveError};
 
 /// Maximum length in bytes of a tag name. Longer tags are ignored.
 const TAG_BYTES_MAX: usize = 255;
 /// Maximum number of tags to inspect for one version.
 pub(super) const TAGS_MAX: usize = 6;
+/// A repository whose list of branches and tags has more lines than this is probably large, so its files are worth a second request.
+const SMALL_LISTING_LINES_MAX: usize = 100;
 /// A clone with more branches and tags than this stores them in a single file.
 const LOOSE_REFS_MAX: usize = 200;
 /// The file that shows that a cached clone has its history. It holds a digest of the remote and local refs as of the last fetch.
@@ -35,6 +37,9 @@ const HISTORY_MARK: &str = "quorate-branches";
 /// The file that shows that a clone's history was too large to fetch. The fetch is not retried for [`TOO_LARGE_PAUSE`].
 pub(super) const TOO_LARGE_MARK: &str = "quorate-too-large";
 const TOO_LARGE_PAUSE: Duration = Duration::from_hours(24);
+/// The file that shows that fetching a clone's history has timed out. Other packages do not try again for [`TOO_SLOW_PAUSE`].
+pub(super) const TOO_SLOW_MARK: &str = "quorate-too-slow";
+const TOO_SLOW_PAUSE: Duration = Duration::from_mins(30);
 /// The file that shows that a shallow clone's history is too large or too slow to fetch together with its blobs.
 const LARGE_MARK: &str = "quorate-large";
 /// The ref in which a cached clone stores the newest commit of the remote's default branch.
@@ -177,20 +182,33 @@ impl Target {
         if missing.is_empty() {
             return Ok(());
         }
-        let together = refspecs_of_missing(&[tags, &self.expected_tags().await?].concat(), &held);
+        let expected = [tags, &self.expected_tags().await?].concat();
+        let together = refspecs_of_missing(&expected, &held);
         if together.len() > missing.len() {
-            match self.fetch(&together, self.depth()).await {
+            match self.fetch_with_files(&together, &expected).await {
                 // The tag of another release may be at fault, so try again without the others.
                 Err(error) if !error.is_temporary() || matches!(error, GitError::TooLong { .. }) => {}
                 fetched => return fetched,
             }
         }
-        match self.fetch(&missing, self.depth()).await {
+        match self.fetch_with_files(&missing, tags).await {
             Err(error) if remote::is_lacking(&error) => {
                 Err(GitError::Forge { command: "fetch".to_owned(), message: "the forge no longer has a tag that it has listed".to_owned() })
             }
             fetched => fetched,
         }
+    }
+
+    /// Fetches the `refspecs` of `tags`. If they arrive without files, one more request fetches the files that all of them need.
+    async fn fetch_with_files(&self, refspecs: &[String], tags: &[Tag]) -> Result<(), GitError> {
+        let depth = self.depth();
+        self.fetch(refspecs, depth).await?;
+        if depth == Depth::History {
+            return Ok(());
+        }
+        let commits: BTreeSet<_> = tags.iter().map(|tag| tag.commit.as_str()).collect();
+        // A tag need not lead to a commit. The search finds that out, and fetches what is still missing.
+        or_nothing(on_demand::prepare(&self.blobs, &Vec::from_iter(commits)).await)
     }
 
     /// Returns the best tag of each release that the current batch expects from this repository.
@@ -224,16 +242,12 @@ impl Target {
             return Ok(());
         }
         let repository = self.repository();
-        let [mark, too_large] = [HISTORY_MARK, TOO_LARGE_MARK].map(|name| repository.path().join(name));
-        if let Ok(copied) = std::fs::read_to_string(mark)
+        if let Ok(copied) = std::fs::read_to_string(repository.path().join(HISTORY_MARK))
             && copied == history_mark(repository, &self.state).await?
         {
             return Ok(());
         }
-        let age = too_large.metadata().and_then(|meta| meta.modified()).ok().and_then(|at| at.elapsed().ok());
-        if age.is_some_and(|age| age < TOO_LARGE_PAUSE) {
-            return Err(remote::too_large());
-        }
+        self.check_pauses()?;
         let copied = match self.fetch(&with_default_branch(), Depth::History).await {
             // The remote's `HEAD` points to a branch that does not exist, so fetch again without the default branch.
             Err(error) if remote::is_lacking(&error) => {
@@ -245,17 +259,50 @@ impl Target {
         if copied.is_ok() && self.state.lines().nth(LOOSE_REFS_MAX).is_some() {
             repository.pack_references().await?;
         }
-        match &copied {
-            Ok(()) => write_mark(repository, HISTORY_MARK, &history_mark(repository, &self.state).await?)?,
-            Err(GitError::TooLarge { .. }) => write_mark(repository, TOO_LARGE_MARK, "")?,
-            Err(_) => {}
+        self.note_limit(copied)?;
+        write_mark(repository, HISTORY_MARK, &history_mark(repository, &self.state).await?)
+    }
+
+    /// Fetches the newest `depth` commits of the default branch without their files, for a repository that is known to be very large.
+    pub(super) async fn fetch_default_branch(&self, depth: usize) -> Result<(), GitError> {
+        let Some(url) = &self.blobs.url else { return Ok(()) };
+        self.check_pauses()?;
+        write_mark(self.repository(), LARGE_MARK, "")?;
+        let wanted = [format!("+HEAD:{DEFAULT_TIP}")];
+        self.note_limit(Access { url, cache: &self.blobs.cache }.download(|| self.repository().copy_trees(url, &wanted, depth)).await)
+    }
+
+    /// Repeats the error of a recent fetch of the history that has exceeded a limit.
+    fn check_pauses(&self) -> Result<(), GitError> {
+        let age = |mark| self.repository().path().join(mark).metadata().ok()?.modified().ok()?.elapsed().ok();
+        if age(TOO_LARGE_MARK).is_some_and(|age| age < TOO_LARGE_PAUSE) {
+            return Err(remote::too_large());
         }
-        copied
+        if age(TOO_SLOW_MARK).is_some_and(|age| age < TOO_SLOW_PAUSE) {
+            return Err(remote::too_slow());
+        }
+        Ok(())
+    }
+
+    /// Remembers it if a fetch of the history has exceeded a limit, and passes its result on.
+    fn note_limit(&self, fetched: Result<(), GitError>) -> Result<(), GitError> {
+        match &fetched {
+            Err(GitError::TooLarge { .. }) => write_mark(self.repository(), TOO_LARGE_MARK, "")?,
+            Err(GitError::TooLong { .. }) => write_mark(self.repository(), TOO_SLOW_MARK, "")?,
+            _ => {}
+        }
+        fetched
     }
 
     async fn fetch(&self, wanted: &[String], depth: Depth) -> Result<(), GitError> {
         let Some(url) = &self.blobs.url else { return Ok(()) };
-        Access { url, cache: &self.blobs.cache }.download(|| self.repository().copy_from(url, wanted, depth)).await
+        let access = Access { url, cache: &self.blobs.cache };
+        let is_large = self.state.lines().nth(SMALL_LISTING_LINES_MAX).is_some();
+        // A partial clone cannot take new files as they come, because they may be deltas against files that it lacks.
+        if depth == Depth::Tips && (self.blobs.is_partial() || (is_large && on_demand::is_active())) {
+            return access.download(|| self.repository().copy_trees(url, wanted, 1)).await;
+        }
+        access.download(|| self.repository().copy_from(url, wanted, depth)).await
     }
 
     /// Returns the newest commit of the default branch. For a cached clone, the history must have been fetched first.
@@ -272,8 +319,8 @@ impl Target {
     /// Returns how much history to fetch with a commit.
     ///
     /// Once the clone has history, every commit is fetched with its ancestors, because a shallow fetch would hide them.
-    fn depth(&self) -> Depth {
-        if self.blobs.is_partial() || self.has_history() { Depth::History } else { Depth::Tips }
+    pub(super) fn depth(&self) -> Depth {
+        if self.has_history() || (self.blobs.is_partial() && !self.repository().is_shallow()) { Depth::History } else { Depth::Tips }
     }
 
     /// Returns the tags that have been fetched.
@@ -354,16 +401,6 @@ fn sound_copy(access: Access<'_>) -> std::io::Result<Option<Repository>> {
     let _ = std::fs::remove_file(folder.join("HEAD"));
     std::fs::remove_dir_all(&folder)?;
     Ok(None)
-}
-
-/// Locks the cached clone of the repository at `url`.
-pub(super) async fn lock(url: &str, cache: &Cache) -> std::io::Result<CacheLock> {
-    let (cache, name) = (cache.clone(), copy_name(url));
-    tokio::task::spawn_blocking(move || cache.lock(&name)).await.map_err(std::io::Error::other)?
-}
-
-fn copy_name(url: &str) -> String {
-    format!("git-{}", HEXLOWER.encode(&Digest::of(redacted(url).as_bytes()).as_bytes()[..16]))
 }
 
 /// Creates the directory of a cached clone, or checks that no other user can write to an existing one.

@@ -20,9 +20,12 @@ use super::package::{Contradiction, Package, Sureness};
 use super::upstream::FILE_BYTES_MAX;
 use super::{Search, Wanted};
 use crate::repository::GitError;
+use crate::repository::remote::{Depth, is_lacking};
 
 /// The commits of this period before the upload are searched first.
 const RECENT: Duration = Duration::from_hours(7 * 24);
+/// The depths to which the default branch is fetched, one after the other, before the whole history is.
+const DEPTHS: [usize; 5] = [250, 1_000, 4_000, 12_000, 30_000];
 const COMMITS_MAX: &str = "--max-count=24";
 
 /// Returns the directory that the `wanted` package is published from, if it is an `@types` package in the repository at `address`.
@@ -34,7 +37,9 @@ pub(crate) fn folder(address: &str, wanted: &Wanted<'_>) -> Option<String> {
 impl Search<'_> {
     /// Finds the last commit before the upload that changed `folder` and has the published declarations.
     pub(super) async fn in_folder(&mut self, folder: &str) -> Result<(), GitError> {
-        self.target.fetch_history().await?;
+        if !self.fetch_since_upload().await? {
+            self.target.fetch_history().await?;
+        }
         self.inspector.restart_clock();
         let Some(tip) = self.target.default_tip().await? else { return Ok(()) };
         let uploaded = self.inspector.wanted.published_at.map(quorate_proto::Timestamp::unix_seconds);
@@ -53,10 +58,35 @@ impl Search<'_> {
         // The upload time can be too late, because a registry mirror may state when it copied the release.
         let at_start = self.inspector.inspect(&start.id).await?;
         if !matches!(at_start.package, Err(Contradiction::OtherPackages(_))) {
+            self.target.fetch_history().await?;
+            self.inspector.restart_clock();
             let all = self.changing(folder, &[&start.id]).await?;
             self.take_first_match(all.iter()).await?;
         }
         Ok(())
+    }
+
+    /// Deepens a shallow clone until it has the [`RECENT`] commits before the upload. Returns whether that has succeeded.
+    async fn fetch_since_upload(&self) -> Result<bool, GitError> {
+        let is_shallow = || self.target.blobs.url.is_some() && self.target.depth() == Depth::Tips;
+        let Some(uploaded) = self.inspector.wanted.published_at else { return Ok(false) };
+        let mut depths = DEPTHS.into_iter();
+        while is_shallow() {
+            let commits = match self.target.default_tip().await?.filter(|tip| self.target.is_tip(tip)) {
+                Some(tip) => self.target.repository().log(&["--first-parent", &tip], SEARCH_MAX).await?,
+                None => Vec::new(),
+            };
+            let mut earlier = commits.iter().map(|commit| commit.committed_at).skip_while(|time| *time > uploaded.unix_seconds());
+            if earlier.next().is_some_and(|start| earlier.any(|time| time < start.saturating_sub_unsigned(RECENT.as_secs()))) {
+                return Ok(true);
+            }
+            let Some(depth) = depths.find(|depth| *depth > commits.len()) else { break };
+            match self.target.fetch_default_branch(depth).await {
+                Err(error) if is_lacking(&error) => break,
+                fetched => fetched?,
+            }
+        }
+        Ok(false)
     }
 
     /// Records `commit`, which lacks `folder`, as the source if it lists the release as the stub that replaces the declarations.

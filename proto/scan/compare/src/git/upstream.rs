@@ -8,8 +8,8 @@ use quorate_registries::cache::Cache;
 use super::batch::ExpectedRelease;
 use super::blobs::Blobs;
 use super::tags::{self, TagName};
-use super::target::{self, Target};
-use super::{ChangedFile, GitAccess, VersionRule, Wanted};
+use super::target::Target;
+use super::{ChangedFile, GitAccess, VersionRule, Wanted, on_demand};
 use crate::notes::{Note, now};
 use crate::repository::history::OWN;
 use crate::repository::{Entry, EntryKind, GitError, Repository, Tag};
@@ -192,6 +192,13 @@ impl Upstream {
         self.read(ids, limit).await.map_err(|error| self.failure(error))
     }
 
+    /// Works like [`Self::contents`] for files of the `commits` of releases, which need not be looked up in the whole history.
+    pub(crate) async fn contents_at(&self, commits: &[&str], ids: &[&str], limit: u64) -> Result<Vec<Option<Vec<u8>>>, ResolveError> {
+        let fetched = on_demand::fetch_files(self.repository(), commits, |file| ids.contains(&file.id.as_str())).await;
+        fetched.map_err(|error| self.failure(error))?;
+        self.contents(ids, limit).await
+    }
+
     /// Reads the old and new contents of `files`, keyed by blob ID. Omits blobs that are too large or not valid UTF-8.
     pub(super) async fn texts(&self, files: &[&ChangedFile]) -> Result<BTreeMap<String, String>, GitError> {
         let ids: BTreeSet<_> = files.iter().flat_map(|file| [file.before.as_deref(), file.after.as_deref()]).flatten().collect();
@@ -201,9 +208,8 @@ impl Upstream {
     }
 
     async fn read(&self, ids: &[&str], limit: u64) -> Result<Vec<Option<Vec<u8>>>, GitError> {
-        if let Some(url) = self.blobs.url.as_ref().filter(|_| self.blobs.is_partial()) {
-            let lock = async { if self.is_locked { Ok(None) } else { target::lock(url, &self.blobs.cache).await.map(Some) } };
-            let _lock = lock.await.map_err(|source| GitError::Run { command: "fetch".to_owned(), source })?;
+        if self.blobs.is_partial() {
+            let _lock = if self.is_locked { None } else { self.blobs.lock().await? };
             // Request only blobs that are in the history. An ID may be a submodule's commit, which belongs to another repository and
             // would make the git host refuse the whole request.
             let known = self.blobs.lacking_in_history(ids).await?;

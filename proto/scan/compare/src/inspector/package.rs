@@ -19,7 +19,7 @@ use crate::comparison::depth::Depth;
 use crate::comparison::locate::{Located, Rewrite};
 use crate::comparison::observe::RiskSignals;
 use crate::error::InspectError;
-use crate::git::Wanted;
+use crate::git::{Wanted, on_demand};
 use crate::inspection::{Inspection, Published};
 use crate::registry::Artifact;
 
@@ -86,7 +86,11 @@ impl Inspector {
         refusal: Option<NotAttemptedReason>,
     ) -> Result<Inspection, InspectError> {
         let is_settled = artifact.release.registry.published_at.zip(self.settled_before).is_some_and(|(uploaded, limit)| uploaded < limit);
-        let quick = if is_settled { Some(Box::pin(self.judge(&artifact, Depth::Settled)).await?) } else { None };
+        let quick = if is_settled {
+            Some(on_demand::within(artifact.packaging, Box::pin(self.judge(&artifact, Depth::Settled))).await?)
+        } else {
+            None
+        };
         // The cheap path can only clear a release. Anything else is decided and explained with the whole history.
         let Judged { comparison, case, ruling, signals } = match quick.filter(|quick| quick.is_clean() && !quick.is_nearly_checked()) {
             Some(judged) => judged,

@@ -13,11 +13,13 @@ use quorate_registries::attestation::Attestation;
 use quorate_registries::private::is_hidden_from;
 use quorate_rules::contents::{Contents, Field, PackagingRules};
 use quorate_rules::releases::{NameAge, OtherRelease, ReleaseList};
+use tokio::sync::OnceCell;
 
 use super::fetch::release_in;
 use super::{KnownVersions, ListError, Listed, PackageRegistry};
 use crate::error::InspectError;
 use crate::git::Wanted;
+use crate::git::order::cached_blob_ids;
 use crate::release::{ARTIFACT_BYTES_MAX, Release};
 use crate::source::{Candidate, ResolveError};
 
@@ -91,7 +93,8 @@ impl<R: PackageRegistry> InRegistry for Downloaded<R> {
 
     fn history<'a>(&'a self, known: KnownVersions<'a>) -> BoxFuture<'a, Result<ReleaseList<Box<dyn ListedFile>>, ListError>> {
         let erase = |OtherRelease { version, order, is_prerelease, published_at, file }| {
-            let file: Box<dyn ListedFile> = Box::new(NotDownloaded { registry: self.registry.clone(), listed: file });
+            let file: Box<dyn ListedFile> =
+                Box::new(NotDownloaded { registry: self.registry.clone(), listed: file, downloaded: OnceCell::new() });
             OtherRelease { version, order, is_prerelease, published_at, file }
         };
         Box::pin(async move {
@@ -130,6 +133,8 @@ impl<R: PackageRegistry> InRegistry for Downloaded<R> {
 struct NotDownloaded<R: PackageRegistry> {
     registry: R,
     listed: Listed<R::Listing>,
+    /// The result of the first download, because several rules ask for the same release.
+    downloaded: OnceCell<Option<Artifact>>,
 }
 
 impl<R: PackageRegistry> ListedFile for NotDownloaded<R> {
@@ -146,14 +151,15 @@ impl<R: PackageRegistry> ListedFile for NotDownloaded<R> {
     }
 
     fn download(&self, package: Purl) -> BoxFuture<'_, Result<Option<Artifact>, InspectError>> {
-        let Self { registry, listed } = self;
-        Box::pin(async move {
+        let Self { registry, listed, downloaded } = self;
+        let download = async move {
             match registry.download(listed, ARTIFACT_BYTES_MAX).await {
                 Ok(download) => Ok(Some(Artifact::new(registry, release_in(registry, package, listed.clone(), download).await))),
                 Err(error) if error.is_temporary() && !error.is_contradiction() => Err(InspectError::registry(&package)(error)),
                 Err(_) => Ok(None),
             }
-        })
+        };
+        Box::pin(async move { downloaded.get_or_try_init(|| download).await.cloned() })
     }
 }
 
@@ -190,7 +196,9 @@ async fn read(
     let path = path.to_owned();
     let file = file.clone();
     let version = version.to_owned();
-    let read =
-        tokio::task::spawn_blocking(move || Ok(Contents::with_structure(&std::fs::read(path)?, file.as_str(), &version, packaging))).await;
+    let read = tokio::task::spawn_blocking(move || {
+        Ok(Contents::with_structure(&std::fs::read(path)?, file.as_str(), &version, packaging, cached_blob_ids))
+    })
+    .await;
     read.map_err(std::io::Error::other).flatten().map_err(InspectError::disk("listing the files of a package"))
 }

@@ -12,7 +12,7 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-use tokio::process::Command;
+use tokio::process::{Child, Command};
 use tokio::time::timeout;
 
 use super::answer::Answer;
@@ -271,6 +271,11 @@ impl<'a> Call<'a> {
         }
         command.args(self.args).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).kill_on_drop(true);
         Ok(command)
+    }
+
+    /// Starts the command without a time limit, and discards its error messages. Dropping the result ends it.
+    pub(super) async fn start(self) -> std::io::Result<Child> {
+        self.command().await?.stderr(Stdio::null()).spawn()
     }
 
     /// Runs the command and returns its standard output.

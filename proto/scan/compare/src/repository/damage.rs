@@ -56,6 +56,12 @@ impl Repository {
         self.git_dir.join(SEAL).exists()
     }
 
+    /// Returns a value that changes with every fetch into a cached clone, or `None` for a mirror.
+    pub(super) fn last_fetch(&self) -> Option<(SystemTime, u64)> {
+        let seal = self.git_dir.join(SEAL).metadata().ok()?;
+        Some((seal.modified().ok()?, seal.len()))
+    }
+
     /// Returns whether the clone is intact: every pack listed in `quorate-packs` has its recorded size, and git has reported no corruption.
     pub(crate) fn is_sound(&self) -> bool {
         let is_there = |line: &str| {

@@ -20,6 +20,15 @@ pub const OWN: [&str; 7] = [
 /// The most commits of branches, merged into one history, among which the nearest is chosen.
 const BRANCH_POINTS_MAX: usize = 200;
 
+/// A commit that has changed files.
+pub(crate) struct Change {
+    pub(crate) commit: String,
+    /// The commit time, in Unix seconds.
+    pub(crate) committed_at: i64,
+    /// The IDs of the files before and after the commit.
+    pub(crate) blobs: Vec<String>,
+}
+
 impl Repository {
     /// Returns the author, committer and subject of up to 20,000 commits, starting at `commit` and going back, one line per commit.
     pub(crate) async fn people_and_subjects(&self, commit: &str) -> Result<String, GitError> {
@@ -68,16 +77,28 @@ impl Repository {
 
     /// Returns the IDs of the old and new blobs of every change that `git log` selects with `args`.
     pub async fn changed_blobs(&self, args: &[&str], limit: Duration) -> Result<BTreeSet<String>, GitError> {
-        let all = [&["log", "--raw", "-c", "--no-abbrev", "--no-renames", "--format="], args].concat();
-        let text = self.search(&all, limit).await?;
-        // Each line is `:mode mode object object status<TAB>path`, with more columns for a merge. Mode 160000 is a submodule.
-        let records = text.lines().filter_map(|line| Some(line.split_once('\t')?.0.trim_start_matches(':').split(' ')));
-        let fields = records.filter(|fields| fields.clone().all(|field| field != "160000")).flatten();
-        Ok(fields.filter(|field| field.len() >= 40 && field.bytes().any(|digit| digit != b'0')).map(str::to_owned).collect())
+        Ok(self.changes(args, limit).await?.into_iter().flat_map(|change| change.blobs).collect())
+    }
+
+    /// Returns the commits that `git log` selects with `args`, in its order, without those that change no file.
+    pub(crate) async fn changes(&self, args: &[&str], limit: Duration) -> Result<Vec<Change>, GitError> {
+        let all = [&["log", "--raw", "-c", "--no-abbrev", "--no-renames", "--format=%x00%H %ct"], args].concat();
+        Ok(self.search(&all, "", limit).await?.split('\0').filter_map(change).collect())
     }
 
     /// Reads a commit's metadata. Returns `None` if `revision` does not resolve to a commit.
     pub async fn find_commit(&self, revision: &str) -> Result<Option<Commit>, GitError> {
         or_nothing(self.commit(revision).await.map(Some))
     }
+}
+
+/// Parses one commit of `git log --raw --format='%H %ct'`. Returns `None` if it changes no file.
+fn change(text: &str) -> Option<Change> {
+    let mut lines = text.lines();
+    let (commit, time) = lines.next()?.split_once(' ')?;
+    // Each line is `:mode mode object object status<TAB>path`, with more columns for a merge. Mode 160000 is a submodule.
+    let records = lines.filter_map(|line| Some(line.split_once('\t')?.0.trim_start_matches(':').split(' ')));
+    let fields = records.filter(|fields| fields.clone().all(|field| field != "160000")).flatten();
+    let blobs = fields.filter(|field| field.len() >= 40 && field.bytes().any(|digit| digit != b'0')).map(str::to_owned).collect();
+    Some(Change { commit: commit.to_owned(), committed_at: time.parse().ok()?, blobs }).filter(|change| !change.blobs.is_empty())
 }

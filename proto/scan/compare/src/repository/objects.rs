@@ -11,6 +11,7 @@ pub use quorate_rules::git::{Entry, EntryKind};
 
 use super::command::{Call, GitError, words};
 use super::memo::Reading;
+use super::readers::{CONTENTS, SIZES};
 use super::{Repository, fits};
 use crate::recent::Recent;
 
@@ -31,6 +32,9 @@ const OBJECTS_BYTES_MAX: u64 = 48 << 20;
 /// Up to this many objects are read without asking for their sizes first, which saves a process.
 const FEW_OBJECTS_MAX: usize = 16;
 
+const LOG: [&str; 8] =
+    ["log", "--no-show-signature", "--no-color", "--no-ext-diff", "--no-textconv", "--no-renames", "--format=%H %ct %P", "-s"];
+
 /// A cache of the output of recent `git log` commands.
 static SEARCHES: Recent<Arc<str>> = Recent::new(16 << 20);
 
@@ -50,7 +54,7 @@ impl Repository {
         if ids.is_empty() {
             return Ok(Vec::new());
         }
-        let answer = self.cat_file("--batch-check=%(objectsize)", ids).await?;
+        let answer = self.cat_file(SIZES, ids).await?;
         let mut sizes: Vec<_> = String::from_utf8_lossy(&answer).lines().map(|line| line.parse().ok()).collect();
         sizes.resize(ids.len(), None);
         Ok(sizes)
@@ -84,7 +88,7 @@ impl Repository {
         if ids.is_empty() {
             return Ok(Vec::new());
         }
-        let answer = self.cat_file("--batch=%(objectsize)", ids).await?;
+        let answer = self.cat_file(CONTENTS, ids).await?;
         let mut rest = &answer[..];
         Ok(ids.iter().map(|_| next_object(&mut rest)).collect())
     }
@@ -100,27 +104,33 @@ impl Repository {
 
     /// Runs `git log` with `args` and the time limit `limit`.
     pub async fn log(&self, args: &[&str], limit: Duration) -> Result<Vec<Logged>, GitError> {
-        let fixed =
-            ["log", "--no-show-signature", "--no-color", "--no-ext-diff", "--no-textconv", "--no-renames", "--format=%H %ct %P", "-s"];
-        Ok(logged(&self.search(&[&fixed[..], args].concat(), limit).await?))
+        Ok(logged(&self.search(&[&LOG[..], args].concat(), "", limit).await?))
+    }
+
+    /// Works like [`Self::log`] for any number of `commits`.
+    pub(crate) async fn log_of(&self, commits: &[&str], args: &[&str], limit: Duration) -> Result<Vec<Logged>, GitError> {
+        if commits.is_empty() {
+            return Ok(Vec::new());
+        }
+        Ok(logged(&self.search(&[&LOG[..], &["--stdin"], args].concat(), &lines(commits), limit).await?))
     }
 
     /// Runs a git command that searches the history. Its output is cached for as long as the history is unchanged.
-    pub(super) async fn search(&self, args: &[&str], limit: Duration) -> Result<Arc<str>, GitError> {
+    pub(super) async fn search(&self, args: &[&str], input: &str, limit: Duration) -> Result<Arc<str>, GitError> {
         // Include `HEAD` and `shallow` in the cache key, because a shallow clone can gain history without any branch or tag changing.
         let [head, shallow] = ["HEAD", "shallow"].map(|name| std::fs::read(self.git_dir.join(name)).ok());
-        let question = Digest::of(format!("{:?}", (&self.git_dir, args, self.references().await?, head, shallow)).as_bytes());
+        let question = Digest::of(format!("{:?}{input}", (&self.git_dir, args, self.references().await?, head, shallow)).as_bytes());
         if let Some(text) = SEARCHES.get(question) {
             return Ok(text);
         }
-        let text: Arc<str> = Call::new(&words(args)).within(&self.git_dir).limit(limit).text().await?.into();
+        let text: Arc<str> = Call::new(&words(args)).within(&self.git_dir).input(input.as_bytes()).limit(limit).text().await?.into();
         SEARCHES.keep(question, Arc::clone(&text), text.len());
         Ok(text)
     }
 
     /// Returns all refs with their object IDs, one per line. Callers can compare two results to detect a change.
     pub async fn references(&self) -> Result<String, GitError> {
-        Call::new(&words(&["for-each-ref", "--format=%(objectname) %(refname)"])).within(&self.git_dir).text().await
+        self.list_refs(&["for-each-ref", "--format=%(objectname) %(refname)"]).await
     }
 
     /// Returns the URL of the `origin` remote, if the repository has one.

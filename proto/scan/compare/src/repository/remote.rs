@@ -192,6 +192,18 @@ impl Repository {
         }
     }
 
+    /// Fetches the newest `depth` commits of each of `wanted`, without blobs.
+    pub(crate) async fn copy_trees(&self, url: &str, wanted: &[String], depth: usize) -> Result<(), GitError> {
+        let wanted: Vec<_> = wanted.iter().map(String::as_str).collect();
+        let depth = format!("--depth={depth}");
+        self.fetch(url, &[&PARTIAL[..], &["fetch", "--filter=blob:none", &depth]].concat(), &wanted, USUAL).await
+    }
+
+    /// Returns whether some commits were fetched without their parents.
+    pub(crate) fn is_shallow(&self) -> bool {
+        self.git_dir.join("shallow").is_file()
+    }
+
     /// Fetches the new commits of the refs in `wanted`, with their history and blobs. Fails if the update is too large or too slow.
     pub(crate) async fn update_from(&self, url: &str, wanted: &[String]) -> Result<(), GitError> {
         let wanted: Vec<_> = wanted.iter().map(String::as_str).collect();
@@ -216,7 +228,7 @@ impl Repository {
 
     /// Returns the git arguments for fetching the full history, with `filter` selecting which blobs to include.
     fn with_history(&self, filter: &'static str) -> Vec<&'static str> {
-        let deeper = self.git_dir.join("shallow").is_file().then_some("--unshallow");
+        let deeper = self.is_shallow().then_some("--unshallow");
         [&PARTIAL[..], &["fetch", filter, "--prune"], deeper.as_slice()].concat()
     }
 
@@ -304,6 +316,11 @@ impl Repository {
 /// Returns the error for a clone that exceeds [`COPY_BYTES_MAX`].
 pub fn too_large() -> GitError {
     GitError::TooLarge { command: "fetch".to_owned(), what: "bytes of history", limit: COPY_BYTES_MAX }
+}
+
+/// Returns the error for a fetch that exceeds its time limit.
+pub(crate) fn too_slow() -> GitError {
+    GitError::TooLong { command: "fetch".to_owned(), limit: USUAL.time }
 }
 
 /// Returns whether `error` says that the git host does not have, or refuses to send, a requested ref or object.

@@ -1,7 +1,6 @@
 //! Computes the object IDs under which a repository may store a published file.
 
 use quorate_proto::Digest;
-use sha1::Digest as _;
 
 use super::lfs;
 
@@ -37,11 +36,13 @@ impl BlobIds {
 }
 
 /// Computes the git object ID of `content`, for repositories that use SHA-1.
+///
+/// A content that was crafted to collide gets another ID, which no repository has. Git cannot notice this for a file that is never fetched.
 pub fn blob_id(content: &[u8]) -> String {
-    let mut hasher = sha1::Sha1::new();
+    let mut hasher = sha1dc::mitigate::Hasher::new();
     hasher.update(format!("blob {}\0", content.len()).as_bytes());
     hasher.update(content);
-    data_encoding::HEXLOWER.encode(&hasher.finalize())
+    data_encoding::HEXLOWER.encode(hasher.finalize().unwrap_or_else(|collision| collision.digest()).as_bytes())
 }
 
 /// Computes the git object ID of `content`, for repositories that use SHA-256.

@@ -8,7 +8,7 @@ use sha2::{Digest as _, Sha512};
 
 use crate::git::blob_id;
 use crate::git::fixture::{Fixture, Project};
-use crate::repository::Repository;
+use crate::git::target::TOO_SLOW_MARK;
 use crate::{Inspection, Inspector};
 
 const OTHER_PACKAGE: &str = "export const other: 1;\n";
@@ -67,11 +67,6 @@ impl Publisher {
         let inspector = Inspector::new(self.fixture.services.clone()).unwrap();
         inspector.inspect(&format!("pkg:npm/%40types/demo@{version}").parse().unwrap(), None).await.unwrap()
     }
-
-    async fn cached_clone(&self) -> Repository {
-        let services = &self.fixture.services;
-        services.git.revisions(&self.project.url, &services.cache).await.unwrap().repository().clone()
-    }
 }
 
 fn alerts(inspection: &Inspection) -> bool {
@@ -91,7 +86,7 @@ async fn a_release_is_compared_with_the_last_change_to_its_directory_and_nothing
     let inspection = publisher.inspect("1.0.1").await;
     assert_eq!(inspection.source.as_ref().unwrap().commit, Some(commit));
     assert!(!alerts(&inspection) && inspection.checks.worst().status() < FileStatus::Unchecked, "{inspection:?}");
-    assert_eq!(publisher.cached_clone().await.sizes(&[&blob_id(OTHER_PACKAGE.as_bytes())]).await.unwrap(), [None]);
+    assert_eq!(publisher.fixture.cached_clone().sizes(&[&blob_id(OTHER_PACKAGE.as_bytes())]).await.unwrap(), [None]);
 }
 
 #[tokio::test]
@@ -139,4 +134,31 @@ async fn a_stub_may_depend_only_on_the_library_that_the_repository_lists_for_it(
         assert_eq!(alerts(&inspection), is_flagged, "{dependency} {listed_version:?}: {inspection:?}");
         assert!(is_flagged || inspection.checks.worst().status() < FileStatus::Unchecked, "{inspection:?}");
     }
+}
+
+#[tokio::test]
+async fn only_the_history_since_an_old_upload_is_fetched_and_a_timeout_is_remembered() {
+    let mut publisher = Publisher::new().await;
+    let early = publisher.merge("types/demo", "1.0.9999", "export const a: 2;\n");
+    publisher.publish("1.0.1", &json!({}), &[("index.d.ts", "export const a: 2;\n")]);
+    publisher.project.age_days = 200;
+    for _ in 0..super::DEPTHS[0] {
+        publisher.project.git("commit --quiet --allow-empty --message=other");
+    }
+    publisher.project.age_days = 100;
+    let late = publisher.merge("types/demo", "1.0.9999", "export const a: 3;\n");
+    publisher.publish("1.0.2", &json!({}), &[("index.d.ts", "export const a: 3;\n")]);
+    let inspector = publisher.fixture.settled_inspector();
+    let commit_of = async |version: &str| {
+        let package = format!("pkg:npm/%40types/demo@{version}").parse().unwrap();
+        inspector.inspect(&package, None).await.map(|inspection| inspection.source.unwrap().commit.unwrap())
+    };
+
+    assert_eq!(commit_of("1.0.2").await.unwrap(), late);
+    let clone = publisher.fixture.cached_clone();
+    std::fs::write(clone.path().join(TOO_SLOW_MARK), "").unwrap();
+    assert!(commit_of("1.0.1").await.is_err());
+    assert_eq!(clone.sizes(&[&early]).await.unwrap(), [None]);
+    std::fs::remove_file(clone.path().join(TOO_SLOW_MARK)).unwrap();
+    assert_eq!(commit_of("1.0.1").await.unwrap(), early);
 }

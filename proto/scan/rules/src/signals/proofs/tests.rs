@@ -37,7 +37,8 @@ fn blocks(entries: &[Entry<'_>]) -> Vec<u8> {
 fn subjects(blocks: &[u8]) -> Vec<String> {
     let mut gzip = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
     gzip.write_all(&[blocks, &[0; 1024]].concat()).unwrap();
-    let (published, structure) = Contents::with_structure(&gzip.finish().unwrap(), "demo-1.0.0.tgz", "1.0.0", &NpmPackaging);
+    let (published, structure) =
+        Contents::with_structure(&gzip.finish().unwrap(), "demo-1.0.0.tgz", "1.0.0", &NpmPackaging, crate::git::blob::BlobIds::of);
     let evidence = Evidence { packer: &NpmPackaging, published: &published, tree: &CommitFiles::default(), baselines: &[], rebuilt: None };
     missing(&evidence, &structure).into_iter().filter_map(|signal| signal.subject).collect()
 }
