@@ -1,9 +1,8 @@
 //! A repository that is open for a search: either a local mirror directory, or a cached clone of a remote repository.
 //!
-//! A cached clone starts with only the wanted commits, and their files unless a comparison reads those on demand.
-//! When a search needs the history, it is fetched without blobs. From
-//! the clone's second use on, a single fetch both updates it and yields the branches and tags, so `git ls-remote` is not needed. A corrupt
-//! clone is replaced.
+//! A cached clone starts with only the wanted commits, and their files unless a comparison reads those on demand. When a search needs the
+//! history, it is fetched without blobs. From the clone's second use on, a single fetch both updates it and yields the branches and tags,
+//! so `git ls-remote` is not needed. A corrupt clone is replaced.
 
 use std::collections::BTreeSet;
 use std::path::Path;
