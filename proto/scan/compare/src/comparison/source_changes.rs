@@ -26,7 +26,9 @@ pub(super) async fn source_changes(upstream: &Upstream, commits: [&str; 2], vers
     let is_read = |file: &&ChangedFile| files.len() <= FILES_MAX || is_build_file(&file.path);
     let ids: Vec<_> = files.iter().take(FILES_MAX).filter(is_read).flat_map(|file| [&file.before, &file.after]).flatten().collect();
     let ids: Vec<_> = ids.into_iter().map(String::as_str).collect();
-    let contents = answered(upstream.contents_at(&commits, &ids, FILE_BYTES_MAX).await)?.unwrap_or_default();
+    // Every failure is an error here, because a file that was not fetched could seem to explain changed code.
+    upstream.fetch_files(&commits, &ids).await?;
+    let contents = answered(upstream.contents(&ids, FILE_BYTES_MAX).await)?.unwrap_or_default();
     let contents: HashMap<_, _> = ids.into_iter().zip(contents).collect();
     let text = |id: &Option<String>| match id {
         Some(id) => Some(String::from_utf8_lossy(contents.get(id.as_str())?.as_ref()?).into_owned()),

@@ -192,11 +192,9 @@ impl Upstream {
         self.read(ids, limit).await.map_err(|error| self.failure(error))
     }
 
-    /// Works like [`Self::contents`] for files of the `commits` of releases, which need not be looked up in the whole history.
-    pub(crate) async fn contents_at(&self, commits: &[&str], ids: &[&str], limit: u64) -> Result<Vec<Option<Vec<u8>>>, ResolveError> {
-        let fetched = on_demand::fetch_files(self.repository(), commits, |file| ids.contains(&file.id.as_str())).await;
-        fetched.map_err(|error| self.failure(error))?;
-        self.contents(ids, limit).await
+    /// Fetches those of the blobs `ids` that belong to the `commits` of releases, if a comparison reads files on demand.
+    pub(crate) async fn fetch_files(&self, commits: &[&str], ids: &[&str]) -> Result<(), ResolveError> {
+        Ok(on_demand::fetch_files(self.repository(), commits, |file| ids.contains(&file.id.as_str())).await?)
     }
 
     /// Reads the old and new contents of `files`, keyed by blob ID. Omits blobs that are too large or not valid UTF-8.
