@@ -16,7 +16,7 @@ use crate::conclusion::Conclusion;
 use crate::cooldown::kinds_of;
 use crate::groups::Side;
 use crate::in_force::InForce;
-use crate::policy::{Disposition, Policy};
+use crate::policy::{Disposition, Join, Policy};
 use crate::quorum::Quorum;
 use crate::state::State;
 use crate::version::TallyVersion;
@@ -131,6 +131,27 @@ impl ComparisonVerdict {
     /// Returns the answer of a quorum that found nothing against the file. Returns `None` if even one operator has flagged the file.
     pub fn undisputed(&self) -> Option<ComparisonAnswer> {
         self.state.filter(|_| self.objections().next().is_none())
+    }
+
+    /// Sets the state to flagged if the operators who flag the file were a quorum before a join, so that a join takes no finding back.
+    ///
+    /// `flagged_by` returns an index in the log if an operator is known to have flagged the file before every join with a higher index.
+    pub fn keep_earlier_flag(&mut self, policy: &Policy, flagged_by: impl Fn(OperatorId) -> Option<u64>) {
+        let quorum = Quorum::of(policy, policy.rules_for(&self.artifact.slot.package));
+        let was_quorum = |join: &Join| {
+            let is_early = |operator| flagged_by(operator).is_some_and(|index| index < join.index);
+            let early: BTreeSet<_> = self.objections().map(|vote| vote.operator).filter(|operator| is_early(*operator)).collect();
+            let mut side = Side::empty(policy.seats());
+            for (seat, voter) in policy.voters().iter().enumerate() {
+                if voter.was_member_before(join.index) && early.contains(&voter.operator) {
+                    side.add(seat);
+                }
+            }
+            quorum.before(*join).holds(&side)
+        };
+        if policy.joins().iter().any(was_quorum) {
+            self.state = Some(ComparisonAnswer::Flagged);
+        }
     }
 
     /// Returns whether these comparisons say more than `rebuilt`, a conclusion from rebuilds.

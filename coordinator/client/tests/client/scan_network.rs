@@ -12,6 +12,7 @@ use quorate_proto::source_comparison::{CodeStatus, ComparisonFindings};
 use quorate_proto::track_record::{Departure, DepartureKind, Weight};
 use quorate_proto::verified::FeedItem;
 use quorate_proto::{ArtifactId, ArtifactSlot, Digest, SecretKey};
+use quorate_tally::Policy;
 use quorate_tests::accounts::{account, departing};
 use quorate_tests::compared::{findings, signed};
 use quorate_tests::project::{self, INJECTED, Lock, Pin, Said, World, run};
@@ -471,6 +472,33 @@ fn verified_findings_show_their_lines_and_count_until_they_are_replaced_whatever
     let later: Vec<_> = later.collect();
     setup.network.submit_comparisons(&later);
     assert_eq!([setup.scan(&[]).0, setup.scan(&[&hiding[2]]).0], [Some(0); 2]);
+}
+
+#[test]
+fn a_join_does_not_end_the_flag_of_a_quorum_that_the_scan_has_seen() {
+    let mut setup = Setup::new(Lock::Npm);
+    let path = setup.network.world.path("policy.toml");
+    let text = policy(2, &setup.network.world.members).replace("version = 1\nthreshold = 2", "version = 6\nthreshold = 'majority'");
+    std::fs::write(&path, &text).expect("written");
+    setup.attest(1, &[0, 1], CodeStatus::Unexplained);
+    setup.attest(2, &[0], CodeStatus::Unexplained);
+    let expected = [LOCAL, "hold checked -", LOCAL];
+    assert_eq!(results(&setup.report(&[])), expected);
+
+    let newcomer = format!("[[operator]]\nname = 'newcomer'\nkey = '{}'\n", Member::new(4).operator());
+    let joined = Policy::parse(&text).expect("a policy").with_newcomer(&newcomer, 100).expect("a policy");
+    assert_eq!(joined.threshold(), 3);
+    std::fs::write(&path, joined.text()).expect("written");
+    // A flag from after the join needs the new threshold, even on the second scan.
+    setup.attest(2, &[1], CodeStatus::Unexplained);
+    let down = format!("--server=http://127.0.0.1:{}", free_port());
+    for options in [&[][..], &[], &[down.as_str()]] {
+        assert_eq!(results(&setup.report(options)), expected, "{options:?}");
+    }
+
+    let later = signed(&setup.network.world.members[0], &setup.artifact(&setup.pins[1]), findings(CodeStatus::Checked), SIGNED_AT + 1);
+    setup.network.submit_comparisons(&[later]);
+    assert_eq!(results(&setup.report(&[])), [LOCAL; 3]);
 }
 
 #[test]
