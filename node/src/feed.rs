@@ -303,7 +303,7 @@ impl Feeds {
         Some(quorate_proto::Digest::of(&item.envelope))
     }
 
-    /// Returns whether the node's latest result about a file is a rebuild that objects to it.
+    /// Returns whether the node's latest result about a file is a finding of a build.
     pub(crate) fn rebuild_objects_to(&self, artifact: &ArtifactId) -> bool {
         self.0.lock().index.last_word(artifact).is_some_and(|word| word.rebuild_objects)
     }

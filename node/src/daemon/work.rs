@@ -227,7 +227,7 @@ impl Work {
         let objects = word.rebuild_objects;
         let is_restated = if step.is_some() { objects || has_objected } else { objects && has_objected };
         let is_restated = is_restated && !word.is_ordered() && has_comparisons(&finding.package);
-        let restated = is_restated.then(|| (artifact.clone(), comparing::restated(&finding, objects)));
+        let restated = is_restated.then(|| (artifact.clone(), comparing::restated(&finding)));
         // The operator hears of it once, and does not wait for the commitments of others.
         let accusation = accusation(&finding).filter(|_| matches!(step, Some(Step::Commit(_) | Step::Sign(None))));
         let appended = match step {

@@ -19,7 +19,7 @@ pub struct Word {
     is_built: bool,
     /// Whether the rebuild matches the file.
     pub reproduces: bool,
-    /// Whether the file was rebuilt, and the result [`objects`] to it.
+    /// Whether a build has run, and the result [is a finding](is_finding). A source comparison may not be able to see that finding.
     pub rebuild_objects: bool,
     conclusion: Option<Conclusion>,
     /// The weight of the heaviest departure.
@@ -60,9 +60,12 @@ pub fn objects(outcome: &Outcome, account: Option<&Account>) -> bool {
 
 /// Returns whether a result fails or holds its release. Publishers and readers keep such a result until it is replaced or retracted.
 pub fn is_finding(result: &RebuildResult) -> bool {
-    let account = result.account.as_deref();
+    fails_or_holds(&result.outcome, result.account.as_deref())
+}
+
+fn fails_or_holds(outcome: &Outcome, account: Option<&Account>) -> bool {
     let holds = |account: &Account| account.conclusion == Conclusion::TooDifferent || account.departure() == Some(Weight::Downgraded);
-    objects(&result.outcome, account) || account.is_some_and(holds)
+    objects(outcome, account) || account.is_some_and(holds)
 }
 
 impl Basis {
@@ -94,11 +97,12 @@ impl Word {
         let ordered: String = ordered.flat_map(|assist| [&assist.name, "=", &assist.value, "\n"]).collect();
         let conclusion = account.map(|account| account.conclusion);
         let has_commit = account.is_some_and(|account| account.commit.is_some() || account.predecessor.is_some());
+        let has_run = outcome.rebuilt().is_some() || matches!(outcome, Outcome::BuildFailed { .. } | Outcome::SandboxViolation { .. });
         Self {
             outcome: answer_digest(artifact.digest, outcome, account),
             is_built: outcome.rebuilt().is_some(),
             reproduces: outcome.reproduces(),
-            rebuild_objects: outcome.rebuilt().is_some() && objects(outcome, account),
+            rebuild_objects: has_run && fails_or_holds(outcome, account),
             conclusion,
             weight: account.and_then(Account::departure),
             awaits_commit: account.is_some_and(Account::awaits_commit),
@@ -214,6 +218,31 @@ mod tests {
             ("a stronger source", word(&same, NoRepository), word(&same, NoObjection), true),
         ] {
             assert_eq!(next.adds_to(Some(last.after(None))), is_news, "{what}");
+        }
+    }
+
+    #[test]
+    fn every_finding_of_a_build_objects_even_if_it_only_holds_the_release() {
+        let slot = ArtifactSlot { package: "pkg:pypi/a@1".parse().unwrap(), file: "a.whl".parse().unwrap() };
+        let artifact = ArtifactId { slot, digest: Digest::of(b"a") };
+        let differs = Outcome::Different {
+            rebuilt: RebuiltFile { digest: Digest::of(b"b"), size_bytes: 1, normal: None },
+            published_normal: None,
+            differences: DifferenceList { count: 1, members: Vec::new(), report: None },
+        };
+        let failed = Outcome::BuildFailed { phase: Phase::Build, summary: String::new() };
+        let missing = Outcome::SourceUnavailable { summary: String::new() };
+        for (outcome, conclusion, weight, expected) in [
+            (&differs, UnexplainedCode, None, true),
+            (&differs, Conclusion::TooDifferent, None, true),
+            (&failed, Conclusion::NotRebuilt, Some(Weight::Downgraded), true),
+            (&failed, Conclusion::NotRebuilt, Some(Weight::Notable), false),
+            (&differs, Conclusion::NotRebuilt, None, false),
+            (&missing, NoCommit, None, false),
+        ] {
+            let track_record = weight.map(|weight| TrackRecord::of(None, vec![Departure::new(weight, DepartureKind::NotRebuilt)]));
+            let account = Account { conclusion, track_record, ..Account::default() };
+            assert_eq!(Word::with_account(&artifact, outcome, &[], Some(&account)).rebuild_objects, expected, "{conclusion:?} {weight:?}");
         }
     }
 

@@ -8,6 +8,7 @@ use quorate_proto::source_comparison::{CodeStatus, ComparedFiles, ComparisonFind
 use quorate_proto::{ArtifactId, Digest};
 use quorate_schedule::BuildNeed;
 use quorate_tally::comparisons::ComparisonAnswer;
+use quorate_tally::word::objects;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
@@ -54,9 +55,12 @@ pub(super) fn need_after(delivery: &Delivery) -> BuildNeed {
     }
 }
 
-/// Restates a rebuild as a comparison, so that a reader from whom the rebuild is withheld still learns whether it `objects`.
-pub(super) fn restated(finding: &Finding, objects: bool) -> ComparisonFindings {
-    let files = ComparedFiles::new(if objects { CodeStatus::Unexplained } else { CodeStatus::Unchecked });
+/// Restates a rebuild as a comparison, so that a reader from whom the rebuild is withheld still learns what it has found.
+///
+/// A finding that only holds the release calls no file unexplained. Its conclusion or its trust downgrade flags the comparison.
+pub(super) fn restated(finding: &Finding) -> ComparisonFindings {
+    let has_new_code = finding.outcome.rebuilt().is_some() && objects(&finding.outcome, finding.account.as_deref());
+    let files = ComparedFiles::new(if has_new_code { CodeStatus::Unexplained } else { CodeStatus::Unchecked });
     let mut findings = ComparisonFindings::new(finding.registry.clone(), finding.account.as_deref().cloned().unwrap_or_default(), files);
     findings.source.clone_from(&finding.source);
     findings

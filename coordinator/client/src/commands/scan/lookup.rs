@@ -9,7 +9,7 @@ use quorate_proto::ArtifactId;
 use quorate_proto::result::Outcome;
 use quorate_scan::collect::findings::Evidence;
 use quorate_scan::collect::network::lookup::{KnownRelease, NetworkAnswer, NetworkLookup, NetworkQuery};
-use quorate_tally::word::objects;
+use quorate_tally::word::is_finding;
 use quorate_verify::assess::Times;
 use quorate_verify::session::Session;
 use quorate_verify::{Lookup, LookupAnswer, Server, Trust, Verifier};
@@ -83,13 +83,13 @@ fn known(found: LookupAnswer) -> KnownRelease {
     KnownRelease::new(found.rebuilt, found.compared.into_iter().map(|file| file.verdict).collect())
 }
 
-/// Fetches the evidence files of a vote against a file. Errors are ignored, because the decision does not depend on these files.
+/// Fetches the evidence files of a finding about a file. Errors are ignored, because the decision does not depend on these files.
 async fn objection_to(session: &Session, file: ArtifactId) -> Option<Evidence> {
     let assessment = session.assess(file).await.ok()?;
     let counted = assessment.verdict.votes.iter().flat_map(|vote| &vote.results);
     let results = counted.filter_map(|digest| Some(assessment.evidence.statement(digest)?.result()));
     let blob = async |digest: Option<_>| session.server.blob(&digest?).await.ok()?;
-    for result in results.filter(|result| objects(&result.outcome, result.account.as_deref())) {
+    for result in results.filter(|result| is_finding(result)) {
         let differences = if let Outcome::Different { differences, .. } = &result.outcome { blob(differences.report).await } else { None };
         let report = blob(result.account.as_ref().and_then(|account| account.report)).await;
         if report.is_some() || differences.is_some() {

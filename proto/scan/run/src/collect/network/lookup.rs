@@ -7,7 +7,7 @@ use futures::future::LocalBoxFuture;
 use quorate_proto::{ArtifactId, Digest, Purl};
 use quorate_tally::advisories::Notice;
 use quorate_tally::comparisons::ComparisonVerdict;
-use quorate_tally::conclusion::Conclusion;
+use quorate_tally::conclusion::{Caveat, Conclusion};
 use quorate_tally::cooldown::{CooldownIndex, KnownFiles};
 
 use crate::collect::findings::{Evidence, is_against};
@@ -71,9 +71,10 @@ impl KnownRelease {
         Self { conclusions: rebuilt.conclusions, cooldowns: rebuilt.cooldowns, comparisons, objections: BTreeMap::new() }
     }
 
-    /// Returns the files that rebuilds have flagged.
+    /// Returns the files that rebuilds have flagged, or have found too different to pass.
     pub fn flagged_files(&self) -> Vec<ArtifactId> {
-        self.conclusions.iter().filter(|file| is_against(file)).map(|file| file.artifact.clone()).collect()
+        let has_finding = |file: &&Conclusion| is_against(file) || file.details.caveat == Some(Caveat::TooDifferent);
+        self.conclusions.iter().filter(has_finding).map(|file| file.artifact.clone()).collect()
     }
 
     /// Adds what an operator has found in a file, so that the report can show the lines.
