@@ -8,7 +8,7 @@ use quorate_registries::cache::{Cache, CacheLock};
 use quorate_registries::secret::redacted;
 
 use super::access::Access;
-use crate::repository::{EntryKind, GitError, Repository};
+use crate::repository::{Entry, EntryKind, GitError, Repository};
 
 /// Access to the blobs of one repository.
 #[derive(Clone, Debug)]
@@ -45,12 +45,22 @@ impl Blobs {
 
     /// Fetches every blob of `commit` that the cached clone is missing.
     pub(super) async fn complete(&self, commit: &str) -> Result<(), GitError> {
+        self.fetch_files(&[commit], |_| {}).await
+    }
+
+    /// Works like [`Self::fetch`] for the files of `commits`. `narrow` removes the unwanted ones from the list of each commit's files.
+    pub(super) async fn fetch_files(&self, commits: &[&str], narrow: impl Fn(&mut Vec<Entry>)) -> Result<(), GitError> {
         if !self.is_partial() {
             return Ok(());
         }
-        let entries = self.repository.entries(commit).await?;
-        let files = entries.iter().filter(|entry| entry.kind != EntryKind::Submodule);
-        self.fetch(&files.map(|entry| entry.id.as_str()).collect::<Vec<_>>()).await
+        let mut wanted = Vec::new();
+        for commit in commits {
+            let mut files = self.repository.entries(commit).await?;
+            files.retain(|entry| entry.kind != EntryKind::Submodule);
+            narrow(&mut files);
+            wanted.extend(files);
+        }
+        self.fetch(&wanted.iter().map(|file| file.id.as_str()).collect::<Vec<_>>()).await
     }
 
     /// Returns the blobs in `ids` that may be in the project's history.

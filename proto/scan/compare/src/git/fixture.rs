@@ -5,9 +5,12 @@ use std::path::PathBuf;
 use std::process::Command;
 
 use axum::http::{StatusCode, Uri};
+use data_encoding::BASE64;
 use quorate_proto::Timestamp;
 use quorate_registries::Http;
 use quorate_registries::cache::Cache;
+use serde_json::{Value, json};
+use sha2::{Digest as _, Sha512};
 
 use super::{Direct, GitAccess, Mirror};
 use crate::notes::now;
@@ -77,6 +80,21 @@ impl Fixture {
         let path = self.folder.path().join("registry").join(path);
         std::fs::create_dir_all(path.parent().unwrap()).unwrap();
         std::fs::write(path, content).unwrap();
+    }
+
+    /// Adds a release to the npm package that `manifest` names.
+    pub(crate) fn publish_npm(&self, mut manifest: Value, tarball: &[u8], uploaded_at: Timestamp) {
+        let [name, version] = ["name", "version"].map(|key| manifest[key].as_str().unwrap().to_owned());
+        let file = format!("{}-{version}.tgz", name.rsplit('/').next().unwrap());
+        let integrity = format!("sha512-{}", BASE64.encode(&Sha512::digest(tarball)));
+        manifest["dist"] = json!({ "tarball": format!("{}{file}", self.registry), "integrity": integrity });
+        let page = name.replace('/', "%2F");
+        let served = std::fs::read(self.folder.path().join("registry").join(&page));
+        let mut packument = served.map_or_else(|_| json!({ "name": name }), |text| serde_json::from_slice(&text).unwrap());
+        packument["versions"][&version] = manifest;
+        packument["time"][&version] = uploaded_at.to_string().into();
+        self.serve(&file, tarball);
+        self.serve(&page, packument.to_string());
     }
 
     /// Opens the only cached clone, without updating it.

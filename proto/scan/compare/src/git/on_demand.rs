@@ -13,7 +13,7 @@ use quorate_rules::contents::PackagingRules;
 use quorate_rules::contents::file_kinds::file_name;
 
 use super::blobs::Blobs;
-use crate::repository::{Entry, EntryKind, GitError, Repository};
+use crate::repository::{Entry, GitError, Repository};
 
 /// All files of a commit that has at most this many are fetched at once, because further requests would cost more.
 const FEW_FILES_MAX: usize = 200;
@@ -48,18 +48,14 @@ pub(super) async fn prepare(blobs: &Blobs, commits: &[&str]) -> Result<(), GitEr
         current.clones.borrow_mut().insert(blobs.repository.path().to_owned(), blobs.clone());
         current.packaging
     });
-    let mut wanted = Vec::new();
-    for commit in commits {
-        let mut files = blobs.repository.entries(commit).await?;
-        files.retain(|entry| entry.kind != EntryKind::Submodule);
+    let narrow = |files: &mut Vec<Entry>| {
         if let Ok(packaging) = packaging
             && files.len() > FEW_FILES_MAX
         {
             files.retain(|file| is_usually_read(file, packaging));
         }
-        wanted.extend(files);
-    }
-    blobs.fetch(&wanted.iter().map(|file| file.id.as_str()).collect::<Vec<_>>()).await
+    };
+    blobs.fetch_files(commits, narrow).await
 }
 
 /// Git reads `.gitattributes` and `.gitmodules` by itself, so they must be among these files. The others only save a request.
@@ -77,14 +73,9 @@ pub(super) async fn fetch(repository: &Repository, ids: &[&str]) -> Result<(), G
 
 /// Works like [`fetch`] for the files of `commits` that `is_wanted` selects.
 pub(super) async fn fetch_files(repository: &Repository, commits: &[&str], is_wanted: impl Fn(&Entry) -> bool) -> Result<(), GitError> {
-    if clone_at(repository).is_none() {
-        return Ok(());
-    }
-    let mut files = Vec::new();
-    for commit in commits {
-        files.extend(repository.entries(commit).await?.into_iter().filter(|file| file.kind != EntryKind::Submodule && is_wanted(file)));
-    }
-    fetch(repository, &files.iter().map(|file| file.id.as_str()).collect::<Vec<_>>()).await
+    let Some(blobs) = clone_at(repository) else { return Ok(()) };
+    let _lock = blobs.lock().await?;
+    blobs.fetch_files(commits, |files| files.retain(&is_wanted)).await
 }
 
 fn clone_at(repository: &Repository) -> Option<Blobs> {

@@ -3,9 +3,7 @@
 
 use std::process::Command;
 
-use data_encoding::BASE64;
-use serde_json::{Value, json};
-use sha2::{Digest as _, Sha512};
+use serde_json::json;
 
 use crate::git::fixture::{ADA, BO, Fixture, Project};
 
@@ -16,8 +14,6 @@ const NONE: [&str; 0] = [];
 struct Package {
     fixture: Fixture,
     project: Project,
-    /// The registry's page for the package.
-    page: Value,
 }
 
 impl Package {
@@ -25,7 +21,7 @@ impl Package {
         let fixture = Fixture::new().await;
         let project = fixture.project("demo");
         project.commit("index.js", "exports.one = 1;\n");
-        Self { fixture, project, page: json!({ "name": "demo" }) }
+        Self { fixture, project }
     }
 
     /// Returns a package that Ada has released three times, most recently 200 days ago.
@@ -47,18 +43,12 @@ impl Package {
     fn release(&mut self, version: &str, person: &'static str, age_days: i64) {
         self.project.person = person;
         self.project.age_days = age_days;
-        let mut manifest = json!({ "name": "demo", "version": version, "repository": self.project.url });
+        let manifest = json!({ "name": "demo", "version": version, "repository": self.project.url });
         self.project.commit("package.json", &manifest.to_string());
         self.project.git(&format!("tag v{version}"));
         self.project.git("archive --prefix=package/ --output=../demo.tgz HEAD");
         let tarball = std::fs::read(self.project.folder.with_file_name("demo.tgz")).unwrap();
-        let file = format!("demo-{version}.tgz");
-        let integrity = format!("sha512-{}", BASE64.encode(&Sha512::digest(&tarball)));
-        manifest["dist"] = json!({ "tarball": format!("{}{file}", self.fixture.registry), "integrity": integrity });
-        self.page["versions"][version] = manifest;
-        self.page["time"][version] = self.project.time().to_string().into();
-        self.fixture.serve(&file, tarball);
-        self.fixture.serve("demo", self.page.to_string());
+        self.fixture.publish_npm(manifest, &tarball, self.project.time());
     }
 
     fn sign_commits(&self, is_signed: bool) {

@@ -1,46 +1,47 @@
 //! Inspects the releases of a large repository with files on demand, and again with all files.
 #![expect(clippy::unwrap_used, reason = "tests")]
 
-use data_encoding::BASE64;
 use quorate_rules::upgrade::FileStatus;
 use serde_json::json;
-use sha2::{Digest as _, Sha512};
 
 use super::FEW_FILES_MAX;
-use crate::git::fixture::Fixture;
+use crate::git::fixture::{Fixture, Project};
 use crate::git::{batch, blob_id};
 use crate::repository::Repository;
 use crate::{Inspection, Inspector};
 
 const UNPUBLISHED: &str = "A page of the website.\n";
 
-/// Publishes three releases whose commits have `committed` as `index.js`. The last has `published` instead, and the others `usual`.
-async fn publish(committed: &str, usual: &str, published: &str) -> Fixture {
-    let fixture = Fixture::new().await;
-    let mut project = fixture.project("demo");
+/// Creates a repository that has too many files and branches to be fetched whole.
+fn large_project(fixture: &Fixture) -> Project {
+    let project = fixture.project("demo");
     let first = project.commit(".gitattributes", "index.js ident\n");
     for number in 0..FEW_FILES_MAX {
         std::fs::write(project.folder.join(format!("{number}.md")), UNPUBLISHED).unwrap();
         std::fs::write(project.folder.join(format!(".git/refs/heads/topic-{number}")), &first).unwrap();
     }
-    let mut packument = json!({ "name": "demo" });
+    project
+}
+
+/// Commits and tags a version, and publishes it with `code` as `index.js`.
+fn release(fixture: &Fixture, project: &mut Project, version: &str, code: &str) {
+    project.age_days -= 50;
+    let manifest = json!({ "name": "demo", "version": version, "repository": project.url });
+    project.commit("package.json", &manifest.to_string());
+    project.git(&format!("tag v{version}"));
+    std::fs::write(project.folder.with_file_name("index.js"), code.replace("VERSION", version)).unwrap();
+    project.git("archive --prefix=package/ --add-file=../index.js --output=../demo.tgz HEAD package.json");
+    fixture.publish_npm(manifest, &std::fs::read(project.folder.with_file_name("demo.tgz")).unwrap(), project.time());
+}
+
+/// Publishes three releases whose commits have `committed` as `index.js`. The last has `published` instead, and the others `usual`.
+async fn publish(committed: &str, usual: &str, published: &str) -> Fixture {
+    let fixture = Fixture::new().await;
+    let mut project = large_project(&fixture);
+    project.commit("index.js", committed);
     for (version, code) in [("1.0.0", usual), ("1.1.0", usual), ("1.2.0", published)] {
-        project.age_days -= 50;
-        let mut manifest = json!({ "name": "demo", "version": version, "repository": project.url });
-        project.commit("index.js", committed);
-        project.commit("package.json", &manifest.to_string());
-        project.git(&format!("tag v{version}"));
-        std::fs::write(project.folder.with_file_name("index.js"), code.replace("VERSION", version)).unwrap();
-        project.git("archive --prefix=package/ --add-file=../index.js --output=../demo.tgz HEAD package.json");
-        let tarball = std::fs::read(project.folder.with_file_name("demo.tgz")).unwrap();
-        let file = format!("demo-{version}.tgz");
-        let integrity = format!("sha512-{}", BASE64.encode(&Sha512::digest(&tarball)));
-        manifest["dist"] = json!({ "tarball": format!("{}{file}", fixture.registry), "integrity": integrity });
-        packument["versions"][version] = manifest;
-        packument["time"][version] = project.time().to_string().into();
-        fixture.serve(&file, tarball);
+        release(&fixture, &mut project, version, code);
     }
-    fixture.serve("demo", packument.to_string());
     fixture
 }
 
@@ -68,6 +69,25 @@ async fn unread_files_stay_on_the_host_and_the_result_is_the_same() {
         assert!(has_all().await, "a rebuild needs every file");
         assert_eq!(on_demand.checks.worst(), whole.checks.worst(), "{published}");
         assert_eq!(on_demand.account.unwrap().conclusion, whole.account.unwrap().conclusion, "{published}");
+    }
+}
+
+#[tokio::test]
+async fn a_changed_source_that_the_host_refuses_is_an_error() {
+    for is_refused in [false, true] {
+        let fixture = Fixture::new().await;
+        let mut project = large_project(&fixture);
+        let source = |version: &str| format!("export const since: string = 'after {version}';\n");
+        for (version, earlier) in [("1.0.0", "0.9"), ("1.1.0", "1.0"), ("1.2.0", "1.1")] {
+            project.commit("index.ts", &source(earlier));
+            release(&fixture, &mut project, version, &format!("exports.since = 'after {earlier}';\n"));
+        }
+        if is_refused {
+            let id = blob_id(source("1.1").as_bytes());
+            std::fs::remove_file(project.folder.join(".git/objects").join(&id[..2]).join(&id[2..])).unwrap();
+        }
+        let inspection = fixture.settled_inspector().inspect(&"pkg:npm/demo@1.2.0".parse().unwrap(), None).await;
+        assert_eq!(inspection.is_err(), is_refused, "{:?}", inspection.err());
     }
 }
 

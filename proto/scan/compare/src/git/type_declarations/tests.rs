@@ -1,10 +1,8 @@
 //! Inspects `@types` packages whose repository has a directory for each package and no tags.
 #![expect(clippy::unwrap_used, reason = "tests")]
 
-use data_encoding::BASE64;
 use quorate_rules::upgrade::FileStatus;
 use serde_json::{Value, json};
-use sha2::{Digest as _, Sha512};
 
 use crate::git::blob_id;
 use crate::git::fixture::{Fixture, Project};
@@ -16,7 +14,6 @@ const OTHER_PACKAGE: &str = "export const other: 1;\n";
 struct Publisher {
     fixture: Fixture,
     project: Project,
-    packument: Value,
 }
 
 impl Publisher {
@@ -28,7 +25,7 @@ impl Publisher {
             std::fs::create_dir_all(project.folder.join(folder)).unwrap();
         }
         project.commit("types/other/index.d.ts", OTHER_PACKAGE);
-        let mut publisher = Self { fixture, project, packument: json!({ "name": "@types/demo" }) };
+        let mut publisher = Self { fixture, project };
         publisher.merge("types/demo", "1.0.9999", "export const a: 1;\n");
         publisher.publish("1.0.0", &json!({}), &[("index.d.ts", "export const a: 1;\n")]);
         publisher.project.age_days = 300;
@@ -41,7 +38,7 @@ impl Publisher {
         self.project.commit(&format!("{folder}/index.d.ts"), declarations)
     }
 
-    fn publish(&mut self, version: &str, settings: &Value, files: &[(&str, &str)]) {
+    fn publish(&self, version: &str, settings: &Value, files: &[(&str, &str)]) {
         let repository = json!({ "url": self.project.url, "directory": "types/demo" });
         let mut manifest = json!({ "name": "@types/demo", "version": version, "main": "", "scripts": {}, "repository": repository });
         manifest.as_object_mut().unwrap().extend(settings.as_object().unwrap().clone());
@@ -53,14 +50,7 @@ impl Publisher {
             header.set_mode(0o644);
             tar.append_data(&mut header, format!("demo/{path}"), content.as_bytes()).unwrap();
         }
-        let bytes = tar.into_inner().unwrap().finish().unwrap();
-        let file = format!("demo-{version}.tgz");
-        let integrity = format!("sha512-{}", BASE64.encode(&Sha512::digest(&bytes)));
-        manifest["dist"] = json!({ "tarball": format!("{}{file}", self.fixture.registry), "integrity": integrity });
-        self.packument["versions"][version] = manifest;
-        self.packument["time"][version] = self.project.time().to_string().into();
-        self.fixture.serve(&file, bytes);
-        self.fixture.serve("@types%2Fdemo", self.packument.to_string());
+        self.fixture.publish_npm(manifest, &tar.into_inner().unwrap().finish().unwrap(), self.project.time());
     }
 
     async fn inspect(&self, version: &str) -> Inspection {
@@ -91,7 +81,7 @@ async fn a_release_is_compared_with_the_last_change_to_its_directory_and_nothing
 
 #[tokio::test]
 async fn a_release_of_an_older_line_is_found_in_its_subdirectory() {
-    let mut publisher = Publisher::new().await;
+    let publisher = Publisher::new().await;
     publisher.merge("types/demo", "2.0.9999", "export const b: 1;\n");
     publisher.merge("types/demo/v1", "1.0.9999", "export const a: 2;\n");
     publisher.publish("1.0.1", &json!({}), &[("index.d.ts", "export const a: 2;\n")]);
@@ -108,7 +98,7 @@ async fn added_code_is_flagged_whatever_the_version_and_the_stated_repository() 
         ("9.0.0", json!({ "main": "index.js" })),
         ("1.0.1", json!({ "main": "index.js", "repository": null })),
     ] {
-        let mut publisher = Publisher::new().await;
+        let publisher = Publisher::new().await;
         publisher.publish(version, &settings, &[("index.d.ts", "export const a: 1;\n"), ("index.js", "never_reviewed();\n")]);
         let inspection = publisher.inspect(version).await;
         assert!(alerts(&inspection), "{version} {settings}: {inspection:?}");
@@ -120,7 +110,7 @@ async fn a_stub_may_depend_only_on_the_library_that_the_repository_lists_for_it(
     for (dependency, listed_version, is_flagged) in
         [("demo", Some("2.0.0"), false), ("stranger", Some("2.0.0"), true), ("demo", Some("1.5.0"), true), ("demo", None, true)]
     {
-        let mut publisher = Publisher::new().await;
+        let publisher = Publisher::new().await;
         let library = json!({ "name": dependency, "versions": { "1.0.0": {} }, "time": { "1.0.0": "2020-01-01T00:00:00Z" } });
         publisher.fixture.serve(dependency, library.to_string());
         if let Some(version) = listed_version {
