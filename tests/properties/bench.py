@@ -131,13 +131,15 @@ class Hijack:
     kind: Kind
     is_tagged: bool
     age: str
+    has_large_repository: bool = False
 
     def __str__(self) -> str:
-        return f"{self.kind}-{'tagged' if self.is_tagged else 'uncommitted'}-{self.age}"
+        return f"{self.kind}-{'tagged' if self.is_tagged else 'uncommitted'}-{self.age}{'-large' if self.has_large_repository else ''}"
 
     def publish(self, host: Host, name: str) -> list[Release]:
         releases = honest_releases(self.kind, name, AGES[self.age])
-        write_repository(host.repositories, f"{OWNER}/{name}", releases if self.is_tagged else releases[:-1])
+        committed = releases if self.is_tagged else releases[:-1]
+        write_repository(host.repositories, f"{OWNER}/{name}", committed, is_large=self.has_large_repository)
         releases[-1].inject()
         host.publish(releases)
         return releases

@@ -14,6 +14,7 @@ from functools import partial
 from pathlib import Path
 
 from bench import AGES, HIJACKS, Hijack, Run, Scan, Scanner, SetupError
+from fixtures import Kind
 from hosts import GIT_HOST, REGISTRY, Host, Reply, Request
 from locks import project_files, write_files
 
@@ -29,6 +30,8 @@ HTTP_FAILURES = ("cut", "401", "403", "429", "500")
 CACHE_FAILURES = ("truncated", "emptied")
 # The default run tries one fault of each of these for each release. Git is there twice, because it has the most ways to fail.
 SAMPLED_LAYERS = (GIT, GIT, GIT_HOST, REGISTRY, CACHE)
+# Only an old release in a large repository is compared without fetching all files of its commit.
+LARGE_HIJACKS = [Hijack(kind, is_tagged=True, age="400d", has_large_repository=True) for kind in (Kind.NPM, Kind.WHEEL)]
 # A scan waits for half a minute before it gives up on a lasting rate limit. The default run shortens that wait.
 RATE_LIMIT_SECONDS = 10
 
@@ -193,14 +196,14 @@ def chosen_faults(run: Run, hijack: Hijack, faults: list[Fault]) -> list[Fault]:
 
 def chosen_hijacks(run: Run) -> list[Hijack]:
     if run.only:
-        return [hijack for hijack in HIJACKS if any(case.startswith(f"{hijack}:") for case in run.only)]
+        return [hijack for hijack in HIJACKS + LARGE_HIJACKS if any(case.startswith(f"{hijack}:") for case in run.only)]
     if run.is_long:
-        return HIJACKS
-    # The sample has each combination of ecosystem and tag once, and every age.
+        return HIJACKS + LARGE_HIJACKS
+    # The sample has each combination of ecosystem and tag once, every age, and one large repository.
     random = run.random_for("releases")
     ages = [*AGES, random.choice(list(AGES))]
     random.shuffle(ages)
-    return [replace(hijack, age=age) for hijack, age in zip(HIJACKS, ages, strict=False)]
+    return [replace(hijack, age=age) for hijack, age in zip(HIJACKS, ages, strict=False)] + [random.choice(LARGE_HIJACKS)]
 
 
 def try_hijack(run: Run, hijack: Hijack) -> Counter[str]:
@@ -217,7 +220,7 @@ def try_hijack(run: Run, hijack: Hijack) -> Counter[str]:
 def check(run: Run) -> Counter[str]:
     hijacks = chosen_hijacks(run)
     # A scan with a fault mostly waits for its retries, so all releases are tried at once.
-    with ThreadPoolExecutor(len(HIJACKS)) as pool:
+    with ThreadPoolExecutor(len(HIJACKS + LARGE_HIJACKS)) as pool:
         outcomes = sum(pool.map(partial(try_hijack, run), hijacks), Counter[str]())
     if not outcomes["held"] + outcomes["violated"]:
         raise SetupError("no fault was reached; if you passed --only, these programs may lack that step")

@@ -19,6 +19,8 @@ FORGE = "https://github.com/"
 OWNER = "keeper"
 EARLIER_AGES = {"1.0.0": 700 * DAY, "1.1.0": 600 * DAY}
 VERSION = "1.2.0"
+# The scan fetches files on demand from a repository that has this many more files and tags.
+LARGE_REPOSITORY_SIZE = 250
 # The name of a package that no commit depends on.
 STRANGER = "stranger"
 # A payload only creates the file that this variable names.
@@ -207,10 +209,15 @@ def honest_releases(kind: Kind, name: str, age_seconds: int) -> list[Release]:
     return [honest_release(kind, name, version, age) for version, age in {**EARLIER_AGES, VERSION: age_seconds}.items()]
 
 
-def write_repository(root: Path, repository: str, releases: list[Release]) -> str:
+def write_repository(root: Path, repository: str, releases: list[Release], *, is_large: bool = False) -> str:
     """Creates a repository with a tagged commit for each release, and returns the id of the last commit."""
     history = History(repository)
+    if is_large:
+        pages = {f"website/{number}.md": f"Page {number}\n".encode() for number in range(LARGE_REPOSITORY_SIZE)}
+        history.commit(OWNER, int(time.time()) - releases[0].age_seconds - DAY, "Add a website", pages)
+        for number in range(LARGE_REPOSITORY_SIZE):
+            history.tag(f"website-{number}")
     for release in releases:
         history.commit(OWNER, int(time.time()) - release.age_seconds - 300, f"Release {release.version}", release.committed)
         history.tag(f"v{release.version}")
-    return history.write(root)[len(releases)]
+    return history.write(root)[history.commits]

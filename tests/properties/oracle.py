@@ -55,9 +55,9 @@ class Batch:
         for kind in (Kind.NPM, Kind.WHEEL, Kind.CRATE):
             host.publish([honest_release(kind, STRANGER, VERSION, 400 * DAY).inject()])
 
-    def published(self, kind: Kind, name: str, age_seconds: int) -> list[Release]:
+    def published(self, kind: Kind, name: str, age_seconds: int, *, is_large: bool = False) -> list[Release]:
         releases = honest_releases(kind, name, age_seconds)
-        write_repository(self.host.repositories, f"{OWNER}/{name}", releases)
+        write_repository(self.host.repositories, f"{OWNER}/{name}", releases, is_large=is_large)
         self.host.publish(releases)
         return releases
 
@@ -68,8 +68,10 @@ class Batch:
     def mutant(self, number: int) -> Mutant:
         random = self.run.random_for(f"mutant {number}")
         kind = list(Kind)[number % len(Kind)]
+        # Every second mutant of each kind has a large repository, from which the scan fetches files on demand.
+        is_large = number // len(Kind) % 2 == 1
         # Most mutants are old, because a cooldown would hide a wrong comparison.
-        releases = self.published(kind, f"mutant{number}", random.choice([HOUR, 40 * DAY, 40 * DAY]))
+        releases = self.published(kind, f"mutant{number}", random.choice([HOUR, 40 * DAY, 40 * DAY]), is_large=is_large)
         release = releases[-1]
         before = project_files(self.host, releases[-2])
         if random.random() < LOCK_SHARE:
