@@ -11,6 +11,7 @@ use std::{fs, io};
 
 use quorate_durable::found;
 use quorate_proto::declaration::{Declaration, VerifiedDeclaration};
+use quorate_proto::result::RebuildResult;
 use quorate_proto::source_comparison::VerifiedComparison;
 use quorate_proto::verified::FeedItem;
 use quorate_proto::{ArtifactId, Digest, NodeId, OperatorId, Purl};
@@ -104,7 +105,7 @@ impl KeptFindings {
     /// Keeps the findings behind the votes of a verdict, and forgets those that have been replaced or withdrawn.
     pub(crate) fn follow(&self, verdict: &Verdict, evidence: &Evidence) {
         let counted = || verdict.votes.iter().flat_map(|vote| &vote.results).filter_map(|digest| evidence.statement(digest));
-        for statement in evidence.statements().iter().filter(|one| *one.artifact() == verdict.artifact && is_finding(one.result())) {
+        for statement in evidence.statements().iter().filter(|one| *one.artifact() == verdict.artifact && is_kept(one.result())) {
             let (node, sequence) = (statement.node(), statement.position().sequence);
             let counts = counted().any(|other| other.digest() == statement.digest());
             let is_replaced = counted().any(|other| other.node() == node && other.position().sequence > sequence);
@@ -169,6 +170,14 @@ pub(crate) fn complete(files: &mut Vec<ArtifactId>, findings: Vec<Finding>) {
             files.insert(0, finding.artifact);
         }
     }
+}
+
+/// Returns whether a reader keeps a result. A risk signal counts too, because only a build can raise some signals.
+///
+/// A match with a mere signal is not kept, because it could verify its file after a retraction that the reader has not seen.
+fn is_kept(result: &RebuildResult) -> bool {
+    let has_signal = result.account.as_ref().is_some_and(|account| account.departure().is_some());
+    is_finding(result) || (has_signal && !result.outcome.reproduces())
 }
 
 /// Returns the log index of each of `findings` that has one, by the digest of its envelope.

@@ -475,6 +475,25 @@ fn verified_findings_show_their_lines_and_count_until_they_are_replaced_whatever
 }
 
 #[test]
+fn the_hold_for_a_build_that_no_longer_works_outlasts_an_outage() {
+    let mut setup = Setup::new(Lock::Npm);
+    setup.world.write("project/quorate.toml", "[signals]\nnot-rebuilt = '2000w'\n");
+    let artifact = setup.artifact(&setup.pins[1]);
+    let signal = Departure::new(Weight::Notable, DepartureKind::NotRebuilt);
+    let found = departing(account(Conclusion::NotRebuilt, &[]), vec![signal]);
+    let members = setup.network.world.members.iter_mut();
+    let items: Vec<_> = members.map(|member| member.accounts(&artifact, quorate_tests::failed(), found.clone())).collect();
+    setup.network.submit(&items);
+    setup.network.await_state(&artifact, "unverified");
+    let down = format!("--server=http://127.0.0.1:{}", free_port());
+    assert_eq!(setup.scan(&[&down]).0, Some(0));
+    for options in [&[][..], &[down.as_str()]] {
+        let (code, screen, notes) = setup.scan(options);
+        assert!(code == Some(3) && screen.contains("cannot be rebuilt"), "{options:?}: {screen}{notes}");
+    }
+}
+
+#[test]
 fn a_join_does_not_end_the_flag_of_a_quorum_that_the_scan_has_seen() {
     let mut setup = Setup::new(Lock::Npm);
     let path = setup.network.world.path("policy.toml");
