@@ -52,8 +52,6 @@ pub(crate) struct Finding {
     pub(crate) certificate: String,
     pub(crate) envelope: String,
     /// A log index by which the attestation is proved to have been logged. Without it, a later join would raise its threshold.
-    ///
-    /// For a comparison, it is the index of the policy's last join when the reader first saw that operator flag the file.
     logged_by: Option<u64>,
 }
 
@@ -82,7 +80,8 @@ impl KeptFindings {
 
     /// Returns by which log index each rebuild that objects to a file was logged.
     pub(crate) fn log_indexes_of(&self, artifact: &ArtifactId) -> BTreeMap<Digest, u64> {
-        log_indexes(&self.of_bytes(artifact.digest))
+        let findings = self.of_bytes(artifact.digest).into_iter();
+        findings.filter_map(|finding| Some((Digest::of(finding.envelope.as_bytes()), finding.logged_by?))).collect()
     }
 
     /// Returns the kept advisories and retractions.
@@ -121,7 +120,6 @@ impl KeptFindings {
         &self,
         flagged: &VerifiedComparison,
         item: &FeedItem,
-        logged_by: u64,
         counted: &[&VerifiedComparison],
         declarations: &[Arc<VerifiedDeclaration>],
     ) {
@@ -130,7 +128,7 @@ impl KeptFindings {
         let is_replaced = counted().any(|other| other.node() == flagged.node() && other.signed_at() > flagged.signed_at());
         let digests: Vec<_> = flagged.findings().restates.into_iter().chain([flagged.digest()]).collect();
         if counts || is_replaced || is_withdrawn(declarations, flagged.operator(), flagged.node(), u64::MAX, &digests) {
-            self.update(Kind::Comparison, flagged.artifact(), item, Some(logged_by), counts);
+            self.update(Kind::Comparison, flagged.artifact(), item, None, counts);
         }
     }
 
@@ -178,11 +176,6 @@ pub(crate) fn complete(files: &mut Vec<ArtifactId>, findings: Vec<Finding>) {
 fn is_kept(result: &RebuildResult) -> bool {
     let has_signal = result.account.as_ref().is_some_and(|account| account.departure().is_some());
     is_finding(result) || (has_signal && !result.outcome.reproduces())
-}
-
-/// Returns the log index of each of `findings` that has one, by the digest of its envelope.
-pub(crate) fn log_indexes(findings: &[Finding]) -> BTreeMap<Digest, u64> {
-    findings.iter().filter_map(|finding| Some((Digest::of(finding.envelope.as_bytes()), finding.logged_by?))).collect()
 }
 
 /// Returns whether an operator has retracted one of `digests`, or has revoked its node's entry at `sequence`.

@@ -9,13 +9,13 @@ use quorate_proto::certificate::CertificateError;
 use quorate_proto::declaration::{Declaration, VerifiedDeclaration};
 use quorate_proto::source_comparison::VerifiedComparison;
 use quorate_proto::verified::FeedItem;
-use quorate_proto::{ArtifactId, Digest, OperatorId, Purl, SignerId, Timestamp};
+use quorate_proto::{ArtifactId, Digest, Purl, SignerId, Timestamp};
 use quorate_tally::cooldown::KnownFiles;
 use quorate_tally::file_comparisons::FileComparisons;
 use tokio::sync::OnceCell;
 
 use crate::claim::{Claim, LogCheck, check_log};
-use crate::kept::{self, Finding, KeptFindings, Kind};
+use crate::kept::{self, KeptFindings, Kind};
 use crate::published::named_releases;
 use crate::server::lookup::{LookupPage, LookupRow, QUESTIONS_MAX};
 use crate::server::{QUESTIONS_AT_ONCE, ServerError};
@@ -181,30 +181,13 @@ impl PageCheck<'_> {
         let all = sent.chain(kept_comparisons.iter().map(|kept| (&kept.certificate, claim(kept.envelope.clone(), None))));
         let verified = all.filter_map(|(certificate, claim)| self.verify(certificate.as_bytes(), claim, truncated, &mut rejected));
         let signed: Vec<_> = verified.filter(|(comparison, _)| is_asked(comparison.artifact())).collect();
-        Listing { rebuilt: Some(rebuilt), compared: self.count_and_keep(signed, &kept_comparisons), rejected }
-    }
-
-    /// Counts the comparisons of each file, and keeps the flagged ones. `earlier` are those that earlier commands have kept.
-    fn count_and_keep(&self, signed: Vec<(VerifiedComparison, FeedItem)>, earlier: &[Finding]) -> Vec<FileComparisons> {
-        let policy = &self.trust.policy;
         let flagged: Vec<_> = signed.iter().filter(|(comparison, _)| comparison.findings().is_flagged()).cloned().collect();
-        let indexes = kept::log_indexes(earlier);
-        let flagged_by = |file: &ArtifactId, operator: OperatorId| {
-            let own = flagged.iter().filter(|(comparison, _)| comparison.artifact() == file && comparison.operator() == operator);
-            own.filter_map(|(comparison, _)| indexes.get(&comparison.digest()).copied()).min()
-        };
-        let mut compared = FileComparisons::count_as_of(policy, signed, self.withdrawals, Some(self.now));
-        for file in &mut compared {
-            let artifact = file.verdict.artifact.clone();
-            file.verdict.keep_earlier_flag(policy, |operator| flagged_by(&artifact, operator));
-        }
+        let compared = FileComparisons::count_as_of(&self.trust.policy, signed, self.withdrawals, Some(self.now));
         let counted: Vec<_> = compared.iter().flat_map(|file| &file.comparisons).collect();
-        let last_join = policy.joins().last().map_or(0, |join| join.index);
         for (comparison, item) in &flagged {
-            let logged_by = flagged_by(comparison.artifact(), comparison.operator()).unwrap_or(last_join);
-            self.kept.follow_comparison(comparison, item, logged_by, &counted, self.withdrawals);
+            self.kept.follow_comparison(comparison, item, &counted, self.withdrawals);
         }
-        compared
+        Listing { rebuilt: Some(rebuilt), compared, rejected }
     }
 
     /// Returns a comparison if it counts. One that flags its file needs only a valid signature, because it cannot let anything pass.

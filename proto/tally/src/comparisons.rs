@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use quorate_proto::declaration::VerifiedDeclaration;
-use quorate_proto::source_comparison::{ComparisonFindings, VerifiedComparison};
+use quorate_proto::source_comparison::{CodeStatus, ComparisonFindings, VerifiedComparison};
 use quorate_proto::track_record::DepartureKind;
 use quorate_proto::{ArtifactId, Digest, NodeId, OperatorId, Timestamp};
 use serde::{Deserialize, Serialize};
@@ -43,6 +43,9 @@ pub struct ComparisonVerdict {
     /// Whether a quorum has given the answer by the current rules and with a commit. Only then can it replace a client's own comparison.
     #[serde(default, rename = "conclusive", skip_serializing_if = "std::ops::Not::not")]
     pub is_conclusive: bool,
+    /// Whether a comparison restates a rebuild that has found unexplained code.
+    #[serde(default, rename = "rebuildObjects", skip_serializing_if = "std::ops::Not::not")]
+    pub rebuild_objects: bool,
 }
 
 /// One operator's vote, combined from the latest comparison of each of its nodes.
@@ -110,10 +113,13 @@ pub fn tally_comparisons_as_of<'c>(
     let stated: BTreeSet<_> = seats.all().flat_map(|one| &one.findings().checksums).collect();
     let is_agreed = |checksum: &&String| seats.is_quorum(|own| own.iter().all(|one| one.findings().checksums.contains(*checksum)));
     let state = seats.state();
+    let rebuild_objects =
+        seats.all().any(|one| one.findings().restates.is_some() && one.findings().files.status == CodeStatus::Unexplained);
     ComparisonVerdict {
         artifact: artifact.clone(),
         state,
         is_conclusive: seats.is_quorum(|own| worst_answer(own) <= state && own.iter().any(|one| one.findings().is_conclusive())),
+        rebuild_objects,
         threshold: seats.quorum.threshold(),
         votes: seats.votes(),
         signals,
@@ -133,36 +139,22 @@ impl ComparisonVerdict {
         self.state.filter(|_| self.objections().next().is_none())
     }
 
-    /// Sets the state to flagged if the operators who flag the file were a quorum before a join, so that a join takes no finding back.
+    /// Returns whether the file is held even if the reader's own comparison finds nothing.
     ///
-    /// `flagged_by` returns an index in the log if an operator is known to have flagged the file before every join with a higher index.
-    pub fn keep_earlier_flag(&mut self, policy: &Policy, flagged_by: impl Fn(OperatorId) -> Option<u64>) {
-        let quorum = Quorum::of(policy, policy.rules_for(&self.artifact.slot.package));
-        let was_quorum = |join: &Join| {
-            let is_early = |operator| flagged_by(operator).is_some_and(|index| index < join.index);
-            let early: BTreeSet<_> = self.objections().map(|vote| vote.operator).filter(|operator| is_early(*operator)).collect();
-            let mut side = Side::empty(policy.seats());
-            for (seat, voter) in policy.voters().iter().enumerate() {
-                if voter.was_member_before(join.index) && early.contains(&voter.operator) {
-                    side.add(seat);
-                }
-            }
-            quorum.before(*join).holds(&side)
-        };
-        if policy.joins().iter().any(was_quorum) {
-            self.state = Some(ComparisonAnswer::Flagged);
-        }
+    /// One restated rebuild is enough, because that rebuild would hold the file too if the coordinator did not leave it out.
+    pub fn holds_file(&self) -> bool {
+        self.state == Some(ComparisonAnswer::Flagged) || self.rebuild_objects
     }
 
     /// Returns whether these comparisons say more than `rebuilt`, a conclusion from rebuilds.
     ///
-    /// They do if no operator has flagged the file, while the rebuilds have neither verified it nor found anything. Otherwise a file that
-    /// has passed would be held as soon as some nodes fail to build it.
+    /// That needs rebuilds that have neither verified the file nor found anything. Undisputed comparisons then say more, because a file that
+    /// has passed must not be held as soon as some nodes fail to build it. So does a restated rebuild, because `rebuilt` lacks its finding.
     pub fn supersedes(&self, rebuilt: &Conclusion) -> bool {
         let has_failed = matches!(rebuilt.state, State::Unverified | State::Unbuildable);
         let has_finding =
             rebuilt.disposition == Disposition::Violated || rebuilt.details.caveat.is_some() || rebuilt.details.departure.is_some();
-        self.artifact == rebuilt.artifact && self.undisputed().is_some() && has_failed && !has_finding
+        self.artifact == rebuilt.artifact && (self.undisputed().is_some() || self.rebuild_objects) && has_failed && !has_finding
     }
 }
 
@@ -217,19 +209,29 @@ impl<'c> Seats<'c> {
 
     /// Returns whether the operators whose comparisons meet a condition are a quorum. An operator without a comparison never counts.
     fn is_quorum(&self, condition: impl Fn(&[&VerifiedComparison]) -> bool) -> bool {
-        let mut side = Side::empty(self.quorum.policy.seats());
-        for (seat, _) in self.latest.iter().enumerate().filter(|(_, own)| !own.is_empty() && condition(own)) {
-            side.add(seat);
-        }
-        self.quorum.holds(&side)
+        self.is_quorum_under(self.quorum, condition)
     }
 
-    fn state(&self) -> Option<ComparisonAnswer> {
-        if self.is_quorum(|own| worst_answer(own) == Some(ComparisonAnswer::Flagged)) {
-            return Some(ComparisonAnswer::Flagged);
+    /// Does the same under the rules of `quorum`. If they are those from before a join, only the earlier members count.
+    fn is_quorum_under(&self, quorum: Quorum<'_>, condition: impl Fn(&[&VerifiedComparison]) -> bool) -> bool {
+        let mut side = Side::empty(quorum.policy.seats());
+        for (seat, (voter, own)) in quorum.policy.voters().iter().zip(&self.latest).enumerate() {
+            let is_member = quorum.join.is_none_or(|join| voter.was_member_before(join.index));
+            if is_member && !own.is_empty() && condition(own) {
+                side.add(seat);
+            }
         }
+        quorum.holds(&side)
+    }
+
+    /// A join takes no flag back. The time of a flag is ignored, because the coordinator could withhold the proof of it.
+    fn state(&self) -> Option<ComparisonAnswer> {
+        let flags = |own: &[&VerifiedComparison]| worst_answer(own) == Some(ComparisonAnswer::Flagged);
+        let is_flagged_before = |join: &Join| self.is_quorum_under(self.quorum.before(*join), flags);
         let clean = [ComparisonAnswer::Checked, ComparisonAnswer::Unchecked];
-        clean.into_iter().find(|answer| self.is_quorum(|own| worst_answer(own) <= Some(*answer)))
+        let clean = clean.into_iter().find(|answer| self.is_quorum(|own| worst_answer(own) <= Some(*answer)));
+        let has_earlier_flag = clean != Some(ComparisonAnswer::Checked) && self.quorum.policy.joins().iter().any(is_flagged_before);
+        if self.is_quorum(flags) || has_earlier_flag { Some(ComparisonAnswer::Flagged) } else { clean }
     }
 
     fn votes(&self) -> Vec<ComparisonVote> {

@@ -494,7 +494,7 @@ fn the_hold_for_a_build_that_no_longer_works_outlasts_an_outage() {
 }
 
 #[test]
-fn a_join_does_not_end_the_flag_of_a_quorum_that_the_scan_has_seen() {
+fn a_join_does_not_end_the_flag_of_a_quorum() {
     let mut setup = Setup::new(Lock::Npm);
     let path = setup.network.world.path("policy.toml");
     let text = policy(2, &setup.network.world.members).replace("version = 1\nthreshold = 2", "version = 6\nthreshold = 'majority'");
@@ -508,10 +508,8 @@ fn a_join_does_not_end_the_flag_of_a_quorum_that_the_scan_has_seen() {
     let joined = Policy::parse(&text).expect("a policy").with_newcomer(&newcomer, 100).expect("a policy");
     assert_eq!(joined.threshold(), 3);
     std::fs::write(&path, joined.text()).expect("written");
-    // A flag from after the join needs the new threshold, even on the second scan.
-    setup.attest(2, &[1], CodeStatus::Unexplained);
     let down = format!("--server=http://127.0.0.1:{}", free_port());
-    for options in [&[][..], &[], &[down.as_str()]] {
+    for options in [&[][..], &["--cache-dir=../empty"], &[down.as_str()]] {
         assert_eq!(results(&setup.report(options)), expected, "{options:?}");
     }
 
@@ -521,13 +519,21 @@ fn a_join_does_not_end_the_flag_of_a_quorum_that_the_scan_has_seen() {
 }
 
 #[test]
-fn the_retraction_of_a_rebuild_withdraws_the_comparison_that_restates_it() {
+fn one_restated_rebuild_holds_a_release_until_that_rebuild_is_retracted() {
     let mut setup = Setup::new(Lock::Npm);
+    let artifact = setup.artifact(&setup.pins[1]);
+    let not_rebuilt = account(Conclusion::NotRebuilt, &[]);
+    let members = setup.network.world.members.iter_mut();
+    let failed: Vec<_> = members.map(|member| member.accounts(&artifact, quorate_tests::failed(), not_rebuilt.clone())).collect();
     let rebuild = Digest::of(b"an envelope");
     let mut found = findings(CodeStatus::Unexplained);
     found.restates = Some(rebuild);
-    let items = setup.comparisons(1, &[0, 1], found);
+    let items = setup.comparisons(1, &[0], found);
     setup.network.submit_comparisons(&items);
+    assert_eq!(setup.scan(&[]).0, Some(3));
+    // The coordinator serves the builds that failed, but not the one that found the code.
+    setup.network.submit(&failed);
+    setup.network.await_state(&artifact, "unverified");
     for (operator, code) in [(2, 3), (0, 0)] {
         let key = setup.network.world.members[operator].root_key();
         let retraction = Declaration::Retraction(quorate_tests::retraction(key.signer_id(), rebuild));

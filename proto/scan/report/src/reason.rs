@@ -105,7 +105,7 @@ pub enum Reason {
         /// Whether a host or this machine has failed, as opposed to a problem of the package.
         is_outage: bool,
     },
-    /// A quorum of source comparisons flags the package, although this machine has found nothing in it.
+    /// The operators' source comparisons flag the package, although this machine has found nothing in it.
     FlaggedByOperators {
         /// The names of the operators in the policy.
         operators: BTreeSet<String>,

@@ -130,6 +130,27 @@ fn cases() -> Vec<(&'static str, usize, &'static str, Option<ComparisonAnswer>)>
 }
 
 #[test]
+fn the_members_from_before_a_join_keep_their_threshold_only_for_flags() {
+    let members = founders();
+    let text = policy(2, &members[..3]).replace("version = 1\nthreshold = 2", "version = 6\nthreshold = 'majority'");
+    let mut joined = Policy::parse(&text).unwrap();
+    for (member, index) in members[3..5].iter().zip([100, 200]) {
+        joined = joined.with_newcomer(&format!("[[operator]]\nname = 'late-{index}'\nkey = '{}'\n", member.operator()), index).unwrap();
+    }
+    for (rows, state) in [
+        ("ff", Some(Flagged)),
+        ("ffuuu", Some(Flagged)),
+        ("ffccc", Some(Checked)),
+        ("f..f", None),
+        ("...ff", None),
+        ("f..ff", Some(Flagged)),
+        ("cc", None),
+    ] {
+        assert_eq!(Network::of(rows).verdict(&joined).state, state, "{rows}");
+    }
+}
+
+#[test]
 fn a_state_needs_the_quorum_of_the_package() {
     for (rows, threshold, rules, state) in cases() {
         assert_eq!(Network::of(rows).verdict(&ruled(threshold, rules)).state, state, "{rows} with {rules}");

@@ -38,7 +38,7 @@ pub(crate) struct Network {
     pub(crate) check: Option<NetworkCheck>,
 }
 
-/// A quorum's finding against files that this machine has not found itself.
+/// The operators' finding against files that this machine has not found itself.
 pub(crate) struct Flag {
     /// The names of the operators in the policy.
     pub(crate) operators: BTreeSet<String>,
@@ -177,12 +177,12 @@ impl Network {
         self.comparisons(package).iter().filter(|verdict| verdict.undisputed().is_some_and(|answer| counts(verdict, answer))).collect()
     }
 
-    /// Returns the finding if a quorum of comparisons has flagged a file that may be installed, and this machine has found nothing in that
+    /// Returns the finding if the operators' comparisons hold a file that may be installed, and this machine has found nothing in that
     /// file. `files` are those that have a result. A verdict from rebuilds goes before such a finding.
     pub(crate) fn flag(&self, package: &Purl, files: &[CheckedFile], choice: &Choice) -> Option<Flag> {
         let is_any_file = files.is_empty() && choice.installed.is_empty();
         let mut flag = Flag { operators: BTreeSet::new(), files: BTreeSet::new() };
-        for verdict in self.comparisons(package).iter().filter(|verdict| verdict.state == Some(ComparisonAnswer::Flagged)) {
+        for verdict in self.comparisons(package).iter().filter(|verdict| verdict.holds_file()) {
             let digest = verdict.artifact.digest;
             let own = files.iter().find(|file| file.digest() == digest);
             let may_be_installed = is_any_file || own.is_some() || choice.installed.contains(&digest);
