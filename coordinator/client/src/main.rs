@@ -82,6 +82,11 @@ fn run(cli: &Cli) -> anyhow::Result<Answer> {
     if matches!(cli.command, Command::Scan(_) | Command::Audit(_)) {
         quorate_audit::check_paths(&cli.typed)?;
     }
+    // By default the allocator keeps freed memory for seconds, in which a scan unpacks many more archives.
+    #[cfg(not(all(feature = "jemalloc", not(target_env = "msvc"))))]
+    if matches!(cli.command, Command::Scan(_)) {
+        mimalloc::option_set(mimalloc::sys::mi_option_purge_delay, 0);
+    }
     let mut runtime = match cli.command {
         // It passes many files on at the same time.
         #[cfg(unix)]

@@ -64,6 +64,11 @@ pub trait Registry: Clone + Send + Sync + 'static {
     /// the file.
     fn facts(&self, listed: Listed<Self::Listing>, download: &Download) -> impl Future<Output = Self::Facts> + Send;
 
+    /// Works like [`Self::facts`], but may leave out what only a rebuild needs.
+    fn facts_for_comparison(&self, listed: Listed<Self::Listing>, download: &Download) -> impl Future<Output = Self::Facts> + Send {
+        self.facts(listed, download)
+    }
+
     /// Returns the reason why the downloaded file cannot be rebuilt, if there is one. Reasons that are known before the download are in
     /// [`Listed::refusal`] instead.
     fn refusal(_facts: &Self::Facts) -> Option<NotAttemptedReason> {

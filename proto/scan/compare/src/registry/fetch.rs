@@ -64,7 +64,7 @@ impl<L> Listed<L> {
     }
 }
 
-/// Builds a [`Release`] from a downloaded file, which includes reading the ecosystem-specific data from that file.
+/// Builds a [`Release`] from a downloaded file, and reads the ecosystem-specific data that a source comparison needs.
 pub(crate) async fn release_in<R: Registry>(
     registry: &R,
     package: Purl,
@@ -73,7 +73,7 @@ pub(crate) async fn release_in<R: Registry>(
 ) -> Release<R::Facts> {
     let file = listed.file.clone();
     let view = RegistryView { size_bytes: download.size_bytes, ..listed.view.clone() };
-    let facts = registry.facts(listed, &download).await;
+    let facts = registry.facts_for_comparison(listed, &download).await;
     Release {
         package,
         file,

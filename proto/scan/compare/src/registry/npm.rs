@@ -96,4 +96,9 @@ impl Registry for NpmRegistry {
         let name = listed.listing.name.clone();
         release::facts(name, &listed.listing, archive)
     }
+
+    async fn facts_for_comparison(&self, listed: Listed<Published>, download: &Download) -> Facts {
+        let archive = hints(&download.path, release::read_description).await;
+        release::facts(listed.listing.name.clone(), &listed.listing, archive)
+    }
 }

@@ -19,6 +19,7 @@ use url::Url;
 
 use crate::git::address::repository;
 use crate::release::ChoiceError;
+pub(super) use archive::read_description;
 pub use archive::read_members;
 pub use archive::{Archive, GzipHeader, Member, manifest, read_archive};
 

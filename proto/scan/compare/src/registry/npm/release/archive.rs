@@ -99,7 +99,24 @@ pub fn read_archive(path: &Path) -> io::Result<Archive> {
 
 /// Reads the facts from an already decompressed tar stream. The `gzip` field of the result keeps its default value.
 pub fn read_members(tar: impl Read) -> io::Result<Archive> {
+    let mut members = BTreeMap::new();
+    let archive = read_files(tar, &mut |path, content| {
+        let (digest, size_bytes) = digest_of(content)?;
+        members.insert(path.to_owned(), Member { size_bytes, digest });
+        Ok(())
+    })?;
+    Ok(Archive { members, ..archive })
+}
+
+/// Works like [`read_archive`], but leaves `gzip` and `members` empty, because hashing the files takes most of the time.
+pub(crate) fn read_description(path: &Path) -> io::Result<Archive> {
+    read_files(MultiGzDecoder::new(File::open(path)?), &mut |_, _| Ok(()))
+}
+
+/// Reads all facts except `gzip` and `members`, and passes each file to `visit`.
+fn read_files(tar: impl Read, visit: &mut dyn FnMut(&str, &mut dyn Read) -> io::Result<()>) -> io::Result<Archive> {
     let mut archive = Archive::default();
+    let mut paths = BTreeSet::new();
     let mut times = BTreeSet::new();
     read_entries(tar, ARCHIVE_BYTES_MAX, |entry| {
         if entry.header().entry_type().is_pax_global_extensions() && entry.size() <= GLOBAL_BYTES_MAX {
@@ -119,7 +136,7 @@ pub fn read_members(tar: impl Read) -> io::Result<Archive> {
         if let Some((top, _)) = name.split_once('/').filter(|_| archive.top.is_empty()) {
             top.clone_into(&mut archive.top);
         }
-        if let Some(inside) = inside.filter(|_| entry.header().entry_type().is_file() && archive.members.len() < MEMBERS_MAX) {
+        if let Some(inside) = inside.filter(|_| entry.header().entry_type().is_file() && paths.len() < MEMBERS_MAX) {
             let mut text = Vec::new();
             if inside == "package.json" {
                 text = content(&mut *entry, MANIFEST_BYTES_MAX)?;
@@ -130,8 +147,8 @@ pub fn read_members(tar: impl Read) -> io::Result<Archive> {
                 archive.linked = linked(&String::from_utf8_lossy(&text));
             }
             archive.has_executables |= entry.header().mode().is_ok_and(|mode| mode & 0o111 != 0);
-            let (digest, size_bytes) = digest_of(text.as_slice().chain(entry))?;
-            archive.members.insert(inside.to_owned(), Member { size_bytes, digest });
+            visit(inside, &mut text.as_slice().chain(entry))?;
+            paths.insert(inside.to_owned());
         }
         Ok(ControlFlow::Continue(()))
     })?;
@@ -172,7 +189,10 @@ mod tests {
     fn read(bytes: &[u8]) -> io::Result<Archive> {
         let file = tempfile::NamedTempFile::new().unwrap();
         std::fs::write(file.path(), bytes).unwrap();
-        read_archive(file.path())
+        let archive = read_archive(file.path());
+        let described = archive.as_ref().map(|full| Archive { gzip: GzipHeader::default(), members: BTreeMap::new(), ..full.clone() });
+        assert_eq!(read_description(file.path()).ok(), described.ok());
+        archive
     }
 
     #[test]
