@@ -142,9 +142,7 @@ impl TarReader<'_, '_, '_> {
             self.reading.findings.name_headers(mark, &name);
         }
         let size = pending.size(header, &name, &mut self.reading.findings);
-        for (kind, detail) in header.lint() {
-            self.reading.findings.add(kind, Some(&name), detail);
-        }
+        header.report_faults(&mut self.reading.findings, Some(&name), "");
         let Some(kind) = self.kind(header, &name) else { return Ok(Next::End) };
         if kind != Kind::File && size > 0 {
             // Some tools skip such data, others read it as the next header.
@@ -266,9 +264,7 @@ impl TarReader<'_, '_, '_> {
         if !self.padding(None, size)? {
             return Ok(Next::End);
         }
-        for (kind, detail) in header.lint() {
-            self.reading.findings.add(kind, None, format!("extension header at {offset}: {detail}"));
-        }
+        header.report_faults(&mut self.reading.findings, None, &format!("extension header at {offset}: "));
         self.pending.take(header, &data, &mut self.earlier, &mut self.reading.findings, &mut self.reading.facts);
         if self.pending.is_sparse {
             self.reading.broken(AnomalyKind::UnsupportedFeature, None, format!("sparse file at {offset}"));

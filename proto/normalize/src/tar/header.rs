@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use quorate_proto::comparison::AnomalyKind;
 
 use crate::pass::Pass;
-use crate::reading::{Kind, describe};
+use crate::reading::{Findings, Kind, describe};
 
 /// Size of a tar block.
 pub(super) const BLOCK_BYTES: usize = 512;
@@ -34,6 +34,8 @@ const GROUP: Field = Field { at: 297, len: 32 };
 const MAJOR: Field = Field { at: 329, len: 8 };
 const MINOR: Field = Field { at: 337, len: 8 };
 const PREFIX: Field = Field { at: 345, len: 155 };
+/// The end of the prefix, where star and npm's `tar` library store the times of the last access and change.
+const STAR_TIMES: Field = Field { at: 476, len: 24 };
 const REST: Field = Field { at: 500, len: 12 };
 
 const MAGIC_USTAR: &[u8] = b"ustar\x0000";
@@ -106,8 +108,32 @@ impl<'b> Header<'b> {
         [prefix, self.short_name()].join(&b'/')
     }
 
+    /// Adds the header's faults to `findings`, each with `context` before its description.
+    pub(super) fn report_faults(&self, findings: &mut Findings, member: Option<&[u8]>, context: &str) {
+        let faults = self.lint();
+        let is_harmless = faults.len() == 1 && self.has_star_times();
+        for (kind, detail) in faults {
+            if is_harmless {
+                findings.add_harmless(kind, member, format!("{context}{detail}"));
+            } else {
+                findings.add(kind, member, format!("{context}{detail}"));
+            }
+        }
+    }
+
+    /// Returns whether zeros and two times follow the prefix. That is one fault, but all readers end the prefix at the same zero.
+    fn has_star_times(&self) -> bool {
+        let (prefix, times) = (self.raw(PREFIX), self.raw(STAR_TIMES));
+        let padding = prefix.get(text(prefix).len()..STAR_TIMES.at - PREFIX.at).unwrap_or_default();
+        self.raw(MAGIC) == MAGIC_USTAR
+            && !padding.is_empty()
+            && padding.iter().all(|byte| *byte == 0)
+            && times.iter().any(|byte| *byte != 0)
+            && times.iter().all(|byte| matches!(byte, 0 | b' ' | b'0'..=b'7'))
+    }
+
     /// Returns the faults of fields that are not needed to read the archive.
-    pub(super) fn lint(&self) -> Vec<(AnomalyKind, String)> {
+    fn lint(&self) -> Vec<(AnomalyKind, String)> {
         let mut faults = Vec::new();
         let mut add = |detail: String| faults.push((AnomalyKind::NonCanonical, detail));
         let magic = self.raw(MAGIC);

@@ -57,6 +57,24 @@ fn what_honest_packers_write_has_one_reading() {
 }
 
 #[test]
+fn the_times_that_types_packages_have_behind_the_prefix_are_harmless_but_excuse_nothing_else() {
+    let with_times_and = |offset: usize, bytes: &[u8]| {
+        let mut archive = blocks(&[CODE]);
+        archive[476..500].copy_from_slice(&b"14742271765\0".repeat(2));
+        archive[offset..offset + bytes.len()].copy_from_slice(bytes);
+        let mut header = tar::Header::from_byte_slice(&archive[..512]).clone();
+        header.set_cksum();
+        subjects(&[header.as_bytes(), &archive[512..]].concat())
+    };
+    assert_eq!(with_times_and(0, b""), [""; 0]);
+    assert_eq!(with_times_and(345, b"top"), [""; 0]);
+    let others: [(usize, &[u8]); 6] = [(346, b"\nlib"), (475, b"1"), (480, b"/"), (257, b"ustar  \0"), (99, b"x"), (345, &[b'a'; 131])];
+    for (offset, bytes) in others {
+        assert!(!with_times_and(offset, bytes).is_empty(), "{offset}");
+    }
+}
+
+#[test]
 fn an_entry_that_installers_may_read_otherwise_is_named() {
     for (entry, subject) in [
         ((Regular, "package/index.js", "other()"), "index.js (several entries with different contents)"),
