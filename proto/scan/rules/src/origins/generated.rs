@@ -119,7 +119,9 @@ impl Evidence<'_> {
         } else {
             // These weak hints that the build writes the file count only as long as there is no complete rebuild to check them against.
             let may_be_made = self.tree.expects(&member.path) || self.tree.translates_to(&member.path) || !has_history;
-            may_be_made && !self.has_finished_build()
+            // A file that the project has stopped committing, but still names, may come from a release step that a rebuild does not run.
+            let is_still_named = self.tree.is_versioned && self.tree.expects_file(&member.path) && always(&|known| known.has_path(member));
+            is_still_named || (may_be_made && !self.has_finished_build())
         }
     }
 

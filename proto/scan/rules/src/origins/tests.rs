@@ -107,10 +107,13 @@ impl Release {
 
     /// Compares the release with its commit and with earlier releases, the nearest first. There is no rebuild.
     fn after_all(&self, earlier: &[&Self]) -> Finding {
+        self.finding(earlier, None)
+    }
+
+    fn finding(&self, earlier: &[&Self], rebuilt: Option<&Contents>) -> Finding {
         let baselines: Vec<_> = earlier.iter().map(|release| Baseline::of(&release.published, &release.tree, self.packaging)).collect();
         let baselines: Vec<_> = baselines.iter().collect();
-        let evidence =
-            Evidence { packer: self.packaging, published: &self.published, tree: &self.tree, baselines: &baselines, rebuilt: None };
+        let evidence = Evidence { packer: self.packaging, published: &self.published, tree: &self.tree, baselines: &baselines, rebuilt };
         let origins = FileOrigins::of(&evidence);
         if origins.has_new_code() {
             Finding::NewCode
@@ -152,6 +155,24 @@ fn a_file_that_is_added_to_a_wheel_is_stray_only_if_nothing_reaches_it() {
         let loader = [("demo/loader.py", code)];
         let previous = Release::wheel("1.0", "", &loader, &[]);
         assert_eq!(Release::wheel("1.1", "", &loader, &[added]).after(&previous), expected, "{code} {added:?}");
+    }
+}
+
+#[test]
+fn a_file_that_the_rebuild_lacks_is_expected_only_if_the_commit_names_it_and_all_earlier_releases_had_it() {
+    let named = "[tool.setuptools.package-data]\ndemo = ['zones.tar.gz']";
+    let loader = ("demo/loader.py", "read('zones.tar.gz')\n");
+    let with_file = Release::wheel("1.0", named, &[loader, ("demo/zones.tar.gz", "old")], &[]);
+    let without_file = Release::wheel("0.9", named, &[loader], &[]);
+    for (settings, earlier, expected) in [
+        (named, &[&with_file][..], Finding::MaybeGenerated),
+        ("", &[&with_file], Finding::NewCode),
+        (named, &[&with_file, &without_file], Finding::NewCode),
+        (named, &[], Finding::NewCode),
+    ] {
+        let release = Release::wheel("1.1", settings, &[loader], &[("demo/zones.tar.gz", "new")]);
+        let rebuilt = Release::wheel("1.1", settings, &[loader], &[]).published;
+        assert_eq!(release.finding(earlier, Some(&rebuilt)), expected, "{settings} after {} releases", earlier.len());
     }
 }
 
