@@ -37,7 +37,6 @@ EXAMPLES_MAX = 5
 OPTIONAL_STEPS = ("clones", "second", "rate-limit", "all-history")
 # The scan believes a "not found" only while the host serves a repository that is known to be public. It knows one on each public host.
 PUBLIC_REPOSITORY = "well-known/public"
-ROOT = Path(__file__).resolve().parents[2]
 
 
 @dataclass(frozen=True)
@@ -297,12 +296,6 @@ def run_lock_file(options: argparse.Namespace) -> int:
     return int(not memory.is_met)
 
 
-def build_quorate() -> Path:
-    command = ["cargo", "build", "--release", "--locked", "-p", "quorate-client", "--bin", "quorate"]
-    output = subprocess.check_output([*command, "--message-format=json-render-diagnostics"], cwd=ROOT, text=True)
-    return next(Path(message["executable"]) for message in map(json.loads, output.splitlines()) if message.get("executable"))
-
-
 def absolute(text: str) -> Path:
     return Path(text).absolute()
 
@@ -310,7 +303,7 @@ def absolute(text: str) -> Path:
 def parse_options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__)
     add = parser.add_argument
-    add("--quorate", type=absolute, metavar="BINARY", help="the program to measure (default: make an optimised build)")
+    add("--quorate", type=absolute, required=True, metavar="BINARY", help="the program to measure; `tests/bench` builds an optimised one")
     add("--project", action="append", choices=[*LOCKS, "generated"], help="can be repeated (default: all; the real ones need --mirrors)")
     add("--lock-file", type=absolute, metavar="FILE", help="measure the memory for this real lock file instead; needs --mirrors")
     add("--packages", type=int, default=FULL_SIZE, metavar="N", help="size of the generated project (default: %(default)s)")
@@ -328,14 +321,13 @@ def parse_options() -> argparse.Namespace:
         parser.error(f"--packages must be at least {PACKAGES_MIN}")
     if options.concurrency < 2 or options.concurrency % 2:
         parser.error("--concurrency must be even and at least 2, because the scan runs two comparisons for each job")
-    if options.quorate and not options.quorate.is_file():
+    if not options.quorate.is_file():
         parser.error(f"{options.quorate} is not a file")
     return options
 
 
 def main() -> int:
     options = parse_options()
-    options.quorate = options.quorate or build_quorate()
     with tempfile.TemporaryDirectory() as temporary:
         options.work = options.work or Path(temporary)
         missed = run_lock_file(options) if options.lock_file else sum(run_project(name, options) for name in options.project)

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use data_encoding::{BASE64, HEXLOWER};
-use quorate_proto::account::Conclusion;
+use quorate_proto::account::{Account, Conclusion};
 use quorate_proto::source_comparison::{CodeStatus, ComparedFiles, ComparisonFindings, PATHS_LISTED_MAX};
 use quorate_proto::{ArtifactId, ArtifactSlot, Digest};
 use quorate_tests::accounts::{account, departing, policy_v5};
@@ -103,7 +103,7 @@ fn publish(network: &mut Network, packages: usize) -> Vec<Pin> {
 /// Returns findings that list as many paths as an attestation may.
 fn realistic_findings(has_bundle: bool) -> ComparisonFindings {
     let mut found = findings(CodeStatus::Checked);
-    found.account = departing(account(Conclusion::NoObjection, &[]), Vec::new());
+    found.account = departing(Account { commit: found.account.commit, ..account(Conclusion::NoObjection, &[]) }, Vec::new());
     found.files = ComparedFiles::new(CodeStatus::Checked);
     for place in 0..PATHS_LISTED_MAX {
         found.files.add(&format!("package/lib/internal/module-{place}.js"), CodeStatus::Checked);
