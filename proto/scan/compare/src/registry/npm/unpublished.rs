@@ -21,7 +21,7 @@ use crate::release::unpublished::{Identity, Unpublished, UnpublishedError, page_
 impl NpmRegistry {
     /// Reads the name and version from a tarball's `package.json`, and derives the file name that the registry will give the tarball.
     pub(crate) fn identify(path: &Path) -> Result<Identity, UnpublishedError> {
-        let manifest = release::read_archive(path)?.manifest;
+        let manifest = release::read_description(path)?.manifest;
         identity(&manifest).ok_or(UnpublishedError::Manifest("package.json"))
     }
 
@@ -54,7 +54,7 @@ fn identity(manifest: &Value) -> Option<Identity> {
 /// npm in `tools`.
 async fn entry(file: &Unpublished, tarball: &Url, tools: &[Tool]) -> io::Result<Entry> {
     let path = file.path.clone();
-    let read = move || io::Result::Ok((release::read_archive(&path)?.manifest, Sha512::digest(std::fs::read(&path)?)));
+    let read = move || io::Result::Ok((release::read_description(&path)?.manifest, Sha512::digest(std::fs::read(&path)?)));
     let (manifest, digest) = tokio::task::spawn_blocking(read).await??;
     let dist = Dist { tarball: tarball.as_str().into(), integrity: format!("sha512-{}", BASE64.encode(&digest)).into(), ..Dist::default() };
     let version_of = |name: &str| tools.iter().find(|tool| tool.name == name).map(|tool| tool.version.as_str()).into();
