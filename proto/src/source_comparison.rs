@@ -132,6 +132,7 @@ pub struct VerifiedComparison {
     attestation: ComparisonAttestation,
     artifact: ArtifactId,
     digest: Digest,
+    log_index: Option<u64>,
 }
 
 impl ComparisonFindings {
@@ -329,7 +330,18 @@ impl VerifiedComparison {
         if !certificate.covers(attestation.signed_at) {
             return Err(RejectError::ExpiredCertificate { signed_at: attestation.signed_at, not_after: certificate.not_after() });
         }
-        Ok(Self { attestation, artifact, digest: envelope.digest() })
+        Ok(Self { attestation, artifact, digest: envelope.digest(), log_index: None })
+    }
+
+    /// Sets the index in the log that decides which operators had joined before this comparison.
+    #[must_use]
+    pub fn logged_at(self, index: u64) -> Self {
+        Self { log_index: Some(index), ..self }
+    }
+
+    /// Returns the index that [`Self::logged_at`] has set.
+    pub const fn log_index(&self) -> Option<u64> {
+        self.log_index
     }
 
     /// Returns the published file that was compared.

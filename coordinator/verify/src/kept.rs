@@ -52,7 +52,9 @@ pub(crate) struct Finding {
     pub(crate) certificate: String,
     pub(crate) envelope: String,
     /// A log index by which the attestation is proved to have been logged. Without it, a later join would raise its threshold.
-    logged_by: Option<u64>,
+    ///
+    /// The index of a comparison may be lower, because the reader also knows which joins came after it first saw the flag.
+    pub(crate) logged_by: Option<u64>,
 }
 
 impl KeptFindings {
@@ -128,7 +130,7 @@ impl KeptFindings {
         let is_replaced = counted().any(|other| other.node() == flagged.node() && other.signed_at() > flagged.signed_at());
         let digests: Vec<_> = flagged.findings().restates.into_iter().chain([flagged.digest()]).collect();
         if counts || is_replaced || is_withdrawn(declarations, flagged.operator(), flagged.node(), u64::MAX, &digests) {
-            self.update(Kind::Comparison, flagged.artifact(), item, None, counts);
+            self.update(Kind::Comparison, flagged.artifact(), item, flagged.log_index(), counts);
         }
     }
 

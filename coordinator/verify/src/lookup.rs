@@ -1,6 +1,6 @@
 //! Asks a coordinator about many releases at once, and verifies and counts the source comparisons in its answers.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::{Arc, PoisonError};
 
@@ -171,16 +171,16 @@ impl PageCheck<'_> {
         rebuilt.retain(|file| question.names(file));
         let is_asked = |file: &ArtifactId| matches!(question, Lookup::Release(release) if file.slot.package.is_same_release(release));
         let mut rejected = 0;
-        let claim = |envelope: String, proof: Option<String>| Claim {
+        let claim = |envelope: String, proof: Option<String>, index: Option<u64>| Claim {
             envelope: envelope.into_bytes(),
             proof: proof.map(String::into_bytes),
-            index: None,
+            index,
         };
         let sent =
-            comparisons.into_iter().filter_map(|row| Some((self.certificates.get(row.certificate)?, claim(row.envelope, row.proof))));
-        let all = sent.chain(kept_comparisons.iter().map(|kept| (&kept.certificate, claim(kept.envelope.clone(), None))));
+            comparisons.into_iter().filter_map(|row| Some((self.certificates.get(row.certificate)?, claim(row.envelope, row.proof, None))));
+        let all = sent.chain(kept_comparisons.iter().map(|kept| (&kept.certificate, claim(kept.envelope.clone(), None, kept.logged_by))));
         let verified = all.filter_map(|(certificate, claim)| self.verify(certificate.as_bytes(), claim, truncated, &mut rejected));
-        let signed: Vec<_> = verified.filter(|(comparison, _)| is_asked(comparison.artifact())).collect();
+        let signed = self.with_first_flags(verified.filter(|(comparison, _)| is_asked(comparison.artifact())).collect());
         let flagged: Vec<_> = signed.iter().filter(|(comparison, _)| comparison.findings().is_flagged()).cloned().collect();
         let compared = FileComparisons::count_as_of(&self.trust.policy, signed, self.withdrawals, Some(self.now));
         let counted: Vec<_> = compared.iter().flat_map(|file| &file.comparisons).collect();
@@ -188,6 +188,24 @@ impl PageCheck<'_> {
             self.kept.follow_comparison(comparison, item, &counted, self.withdrawals);
         }
         Listing { rebuilt: Some(rebuilt), compared, rejected }
+    }
+
+    /// Dates each flag by its operator's first flag of that file, and no later than the policy's last join.
+    ///
+    /// So a flag that the reader has kept since before a join stays early, even if it is logged or signed again after that join.
+    fn with_first_flags(&self, mut signed: Vec<(VerifiedComparison, FeedItem)>) -> Vec<(VerifiedComparison, FeedItem)> {
+        let last_join = self.trust.policy.joins().last().map_or(0, |join| join.index);
+        let mut flags: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        for (flag, _) in signed.iter_mut().filter(|(comparison, _)| comparison.findings().is_flagged()) {
+            flags.entry((flag.operator(), flag.artifact().clone())).or_default().push(flag);
+        }
+        for own in flags.into_values() {
+            let first = own.iter().map(|flag| flag.log_index().unwrap_or_default()).fold(last_join, u64::min);
+            for flag in own {
+                *flag = flag.clone().logged_at(first);
+            }
+        }
+        signed
     }
 
     /// Returns a comparison if it counts. One that flags its file needs only a valid signature, because it cannot let anything pass.
@@ -204,6 +222,10 @@ impl PageCheck<'_> {
         let is_logged = match log_check {
             LogCheck::Missing | LogCheck::Invalid { .. } | LogCheck::Proven { witnessed: Witnessed::TooFew { .. }, .. } => false,
             LogCheck::NotAsked { .. } | LogCheck::Proven { .. } => true,
+        };
+        let comparison = match (log_check, claim.index) {
+            (LogCheck::Proven { index, .. }, _) | (_, Some(index)) => comparison.logged_at(index),
+            (_, None) => comparison,
         };
         let counts = comparison.findings().is_flagged() || (is_logged && !is_truncated);
         counts.then(|| (comparison, FeedItem { certificate: certificate.to_vec(), envelope: claim.envelope }))

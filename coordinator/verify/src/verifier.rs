@@ -159,7 +159,7 @@ impl Verifier {
 
     /// The conclusion about a file. `None`: nobody in the policy has said anything about it.
     pub async fn conclusion(&self, artifact: ArtifactId) -> Result<Option<Conclusion>, Error> {
-        Ok(self.known_file(artifact).await?.conclusions.pop())
+        Ok(self.known_file(artifact).await?.known.conclusions.pop())
     }
 
     /// Returns the conclusions about all known files of a release, with the facts that decide their cooldowns.
@@ -194,15 +194,15 @@ impl Verifier {
     pub async fn known_files(&self, files: Vec<ArtifactId>) -> Result<KnownFiles, Error> {
         let mut known = KnownFiles::default();
         for artifact in files {
-            known.merge(self.known_file(artifact).await?);
+            known.merge(self.known_file(artifact).await?.known);
         }
         Ok(known)
     }
 
-    async fn known_file(&self, artifact: ArtifactId) -> Result<KnownFiles, Error> {
+    async fn known_file(&self, artifact: ArtifactId) -> Result<RebuiltFile, Error> {
         let of_facts = |conclusion: Conclusion, facts| {
             let cooldowns = CooldownIndex::from(vec![(conclusion.artifact.clone(), facts)]);
-            KnownFiles::new(vec![conclusion], cooldowns)
+            RebuiltFile { known: KnownFiles::new(vec![conclusion], cooldowns), approved: Vec::new() }
         };
         let known = match &self.source {
             Source::Server(session) => {
@@ -324,11 +324,11 @@ impl Verifier {
         let known: BTreeMap<_, _> = files.into_iter().cloned().zip(known).collect();
         let mut answers = Vec::new();
         for (files, Listing { compared, rejected, .. }) in listings {
-            let mut rebuilt = KnownFiles::default();
+            let mut answer = LookupAnswer { compared, rejected, ..LookupAnswer::default() };
             for file in &files {
-                rebuilt.merge(known[file].clone());
+                known[file].clone().add_to(&mut answer, self.policy());
             }
-            answers.push(LookupAnswer { rebuilt, compared, rejected });
+            answers.push(answer);
         }
         Ok(answers)
     }
@@ -342,7 +342,7 @@ impl Verifier {
         let mut answer = LookupAnswer { compared, ..LookupAnswer::default() };
         for file in rebuilt.into_iter().flatten() {
             let gathered = Gathered { items: session.server.kept.items_of(&file), ..Gathered::default() };
-            answer.rebuilt.merge(of_assessment(session.at(now()).assess_gathered(file, &gathered)).unwrap_or_default());
+            of_assessment(session.at(now()).assess_gathered(file, &gathered)).unwrap_or_default().add_to(&mut answer, self.policy());
         }
         answer
     }
@@ -397,9 +397,29 @@ impl Verifier {
     }
 }
 
-fn of_assessment(assessment: Assessment) -> Option<KnownFiles> {
+/// What the rebuilds say about one file.
+#[derive(Clone, Default)]
+struct RebuiltFile {
+    known: KnownFiles,
+    /// The rebuilds whose findings a reviewer has approved, by the digests of their envelopes.
+    approved: Vec<Digest>,
+}
+
+impl RebuiltFile {
+    /// Adds the file to an answer. The approval of a rebuild also ends the flag of the comparison that restates it.
+    fn add_to(self, answer: &mut LookupAnswer, policy: &Policy) {
+        answer.rebuilt.merge(self.known);
+        let compared = std::mem::take(&mut answer.compared).into_iter();
+        answer.compared = compared.filter_map(|file| file.without_restated(&self.approved, policy, now().as_of)).collect();
+    }
+}
+
+fn of_assessment(assessment: Assessment) -> Option<RebuiltFile> {
     let has_weight = assessment.has_weight();
-    has_weight.then(|| KnownFiles::new(vec![assessment.conclusion], assessment.evidence.cooldowns))
+    let Assessment { verdict, conclusion, evidence, .. } = assessment;
+    let is_approved = !verdict.vouches.is_empty() && conclusion.details.caveat.is_none();
+    let approved = verdict.votes.into_iter().filter(|_| is_approved).flat_map(|vote| vote.results).collect();
+    has_weight.then(|| RebuiltFile { known: KnownFiles::new(vec![conclusion], evidence.cooldowns), approved })
 }
 
 fn now() -> Times {

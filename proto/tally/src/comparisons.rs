@@ -12,7 +12,7 @@ use quorate_proto::track_record::DepartureKind;
 use quorate_proto::{ArtifactId, Digest, NodeId, OperatorId, Timestamp};
 use serde::{Deserialize, Serialize};
 
-use crate::conclusion::Conclusion;
+use crate::conclusion::{Caveat, Conclusion};
 use crate::cooldown::kinds_of;
 use crate::groups::Side;
 use crate::in_force::InForce;
@@ -146,15 +146,24 @@ impl ComparisonVerdict {
         self.state == Some(ComparisonAnswer::Flagged) || self.rebuild_objects
     }
 
+    /// Returns whether `rebuilt`, a conclusion from rebuilds, decides in place of the flags among these comparisons.
+    ///
+    /// It must verify the file or have a finding that is as grave. Otherwise a coordinator could hide a flag behind builds that have failed.
+    pub fn is_settled_by(&self, rebuilt: &Conclusion) -> bool {
+        let finding = if self.rebuild_objects { Caveat::Accused } else { Caveat::TooDifferent };
+        let has_finding = rebuilt.disposition == Disposition::Violated || rebuilt.details.caveat >= Some(finding);
+        self.artifact == rebuilt.artifact && (rebuilt.state.is_verified() || has_finding)
+    }
+
     /// Returns whether these comparisons say more than `rebuilt`, a conclusion from rebuilds.
     ///
-    /// That needs rebuilds that have neither verified the file nor found anything. Undisputed comparisons then say more, because a file that
-    /// has passed must not be held as soon as some nodes fail to build it. So does a restated rebuild, because `rebuilt` lacks its finding.
+    /// They do if no operator has flagged the file, while the rebuilds have neither verified it nor found anything. Otherwise a file that
+    /// has passed would be held as soon as some nodes fail to build it.
     pub fn supersedes(&self, rebuilt: &Conclusion) -> bool {
         let has_failed = matches!(rebuilt.state, State::Unverified | State::Unbuildable);
         let has_finding =
             rebuilt.disposition == Disposition::Violated || rebuilt.details.caveat.is_some() || rebuilt.details.departure.is_some();
-        self.artifact == rebuilt.artifact && (self.undisputed().is_some() || self.rebuild_objects) && has_failed && !has_finding
+        self.artifact == rebuilt.artifact && self.undisputed().is_some() && has_failed && !has_finding
     }
 }
 
@@ -224,14 +233,15 @@ impl<'c> Seats<'c> {
         quorum.holds(&side)
     }
 
-    /// A join takes no flag back. The time of a flag is ignored, because the coordinator could withhold the proof of it.
     fn state(&self) -> Option<ComparisonAnswer> {
-        let flags = |own: &[&VerifiedComparison]| worst_answer(own) == Some(ComparisonAnswer::Flagged);
-        let is_flagged_before = |join: &Join| self.is_quorum_under(self.quorum.before(*join), flags);
+        let was_flagged_before =
+            |join: &Join| self.is_quorum_under(self.quorum.before(*join), |own| own.iter().any(|one| flags_before(one, *join)));
+        let is_flagged = self.is_quorum(|own| worst_answer(own) == Some(ComparisonAnswer::Flagged));
+        if is_flagged || self.quorum.policy.joins().iter().any(was_flagged_before) {
+            return Some(ComparisonAnswer::Flagged);
+        }
         let clean = [ComparisonAnswer::Checked, ComparisonAnswer::Unchecked];
-        let clean = clean.into_iter().find(|answer| self.is_quorum(|own| worst_answer(own) <= Some(*answer)));
-        let has_earlier_flag = clean != Some(ComparisonAnswer::Checked) && self.quorum.policy.joins().iter().any(is_flagged_before);
-        if self.is_quorum(flags) || has_earlier_flag { Some(ComparisonAnswer::Flagged) } else { clean }
+        clean.into_iter().find(|answer| self.is_quorum(|own| worst_answer(own) <= Some(*answer)))
     }
 
     fn votes(&self) -> Vec<ComparisonVote> {
@@ -249,6 +259,15 @@ impl<'c> Seats<'c> {
         let times: BTreeSet<_> = self.all().map(public_since).collect();
         times.into_iter().find(|time| self.is_quorum(|own| own.iter().all(|one| public_since(one) <= *time)))
     }
+}
+
+/// Returns whether a comparison flags its file, and is not known to be later than `join`.
+///
+/// A flag without a log index counts, because the coordinator could withhold the proof. So does a restated rebuild, because it may have
+/// replaced an earlier flag of its node.
+fn flags_before(comparison: &VerifiedComparison, join: Join) -> bool {
+    let findings = comparison.findings();
+    findings.is_flagged() && (findings.restates.is_some() || comparison.log_index().is_none_or(|index| index < join.index))
 }
 
 fn worst_answer(comparisons: &[&VerifiedComparison]) -> Option<ComparisonAnswer> {

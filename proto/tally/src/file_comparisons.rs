@@ -6,7 +6,7 @@ use std::sync::Arc;
 use quorate_proto::declaration::VerifiedDeclaration;
 use quorate_proto::source_comparison::VerifiedComparison;
 use quorate_proto::verified::FeedItem;
-use quorate_proto::{ArtifactId, Timestamp};
+use quorate_proto::{ArtifactId, Digest, Timestamp};
 
 use crate::comparisons::{ComparisonVerdict, tally_comparisons_as_of};
 use crate::policy::Policy;
@@ -52,5 +52,15 @@ impl FileComparisons {
             }
         }
         files
+    }
+
+    /// Counts again without the comparisons that restate one of these rebuilds. Returns `None` if no comparison remains.
+    pub fn without_restated(self, rebuilds: &[Digest], policy: &Policy, as_of: Timestamp) -> Option<Self> {
+        let stays = |comparison: &VerifiedComparison| comparison.findings().restates.is_none_or(|rebuild| !rebuilds.contains(&rebuild));
+        if self.comparisons.iter().all(stays) {
+            return Some(self);
+        }
+        let others = self.comparisons.into_iter().zip(self.items).filter(|(comparison, _)| stays(comparison));
+        Self::count_as_of(policy, others.collect(), &[], Some(as_of)).pop()
     }
 }

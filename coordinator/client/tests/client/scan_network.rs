@@ -21,6 +21,7 @@ use serde_json::{Value, json};
 
 use crate::network::Network;
 use crate::web::{Reply, serve};
+use crate::world::ORIGIN;
 
 /// A project that upgrades `alpha` and `bravo` and keeps `charlie`, and a network of three operators, of which two must agree.
 struct Setup {
@@ -498,6 +499,8 @@ fn a_join_does_not_end_the_flag_of_a_quorum() {
     let mut setup = Setup::new(Lock::Npm);
     let path = setup.network.world.path("policy.toml");
     let text = policy(2, &setup.network.world.members).replace("version = 1\nthreshold = 2", "version = 6\nthreshold = 'majority'");
+    let log_key = std::fs::read_to_string(setup.network.world.path("coordinator/log.vkey")).expect("written by `init`");
+    let text = format!("{text}\n[log]\norigin = '{ORIGIN}'\nkey = '{}'\n", log_key.trim());
     std::fs::write(&path, &text).expect("written");
     setup.attest(1, &[0, 1], CodeStatus::Unexplained);
     setup.attest(2, &[0], CodeStatus::Unexplained);
@@ -505,24 +508,29 @@ fn a_join_does_not_end_the_flag_of_a_quorum() {
     assert_eq!(results(&setup.report(&[])), expected);
 
     let newcomer = format!("[[operator]]\nname = 'newcomer'\nkey = '{}'\n", Member::new(4).operator());
-    let joined = Policy::parse(&text).expect("a policy").with_newcomer(&newcomer, 100).expect("a policy");
+    // The log has the coordinator's policy, two certificates and three comparisons.
+    let joined = Policy::parse(&text).expect("a policy").with_newcomer(&newcomer, 6).expect("a policy");
     assert_eq!(joined.threshold(), 3);
     std::fs::write(&path, joined.text()).expect("written");
+    // A flag from after the join needs the new threshold, even on the second scan.
+    setup.attest(2, &[1], CodeStatus::Unexplained);
     let down = format!("--server=http://127.0.0.1:{}", free_port());
-    for options in [&[][..], &["--cache-dir=../empty"], &[down.as_str()]] {
+    for options in [&[][..], &[], &["--cache-dir=../empty"], &[down.as_str()]] {
         assert_eq!(results(&setup.report(options)), expected, "{options:?}");
     }
 
-    let later = signed(&setup.network.world.members[0], &setup.artifact(&setup.pins[1]), findings(CodeStatus::Checked), SIGNED_AT + 1);
-    setup.network.submit_comparisons(&[later]);
-    assert_eq!(results(&setup.report(&[])), [LOCAL; 3]);
+    for (seconds, status, expected) in [(1, CodeStatus::Unexplained, expected), (2, CodeStatus::Checked, [LOCAL; 3])] {
+        let later = signed(&setup.network.world.members[0], &setup.artifact(&setup.pins[1]), findings(status), SIGNED_AT + seconds);
+        setup.network.submit_comparisons(&[later]);
+        assert_eq!(results(&setup.report(&[])), expected);
+    }
 }
 
 #[test]
 fn one_restated_rebuild_holds_a_release_until_that_rebuild_is_retracted() {
     let mut setup = Setup::new(Lock::Npm);
     let artifact = setup.artifact(&setup.pins[1]);
-    let not_rebuilt = account(Conclusion::NotRebuilt, &[]);
+    let not_rebuilt = departing(account(Conclusion::NotRebuilt, &[]), vec![Departure::new(Weight::Notable, DepartureKind::Unsigned)]);
     let members = setup.network.world.members.iter_mut();
     let failed: Vec<_> = members.map(|member| member.accounts(&artifact, quorate_tests::failed(), not_rebuilt.clone())).collect();
     let rebuild = Digest::of(b"an envelope");
@@ -539,5 +547,24 @@ fn one_restated_rebuild_holds_a_release_until_that_rebuild_is_retracted() {
         let retraction = Declaration::Retraction(quorate_tests::retraction(key.signer_id(), rebuild));
         setup.network.declare(retraction.sign(key).expect("signed").bytes());
         assert_eq!(setup.scan(&[]).0, Some(code));
+    }
+}
+
+#[test]
+fn the_approval_of_one_rebuild_ends_the_hold_of_the_comparison_that_restates_it() {
+    let mut setup = Setup::new(Lock::Npm);
+    let artifact = setup.artifact(&setup.pins[1]);
+    let rebuild = setup.network.world.members[0].says(&artifact, different("rebuilt", "package/index.js"));
+    let mut found = findings(CodeStatus::Unexplained);
+    found.restates = Some(Digest::of(&rebuild.envelope));
+    let items = setup.comparisons(1, &[0], found);
+    setup.network.submit(&[rebuild]);
+    setup.network.submit_comparisons(&items);
+    let text = policy(2, &setup.network.world.members).replace("version = 1", "version = 7");
+    for (digest, code) in [(Digest::of(b"another file"), 3), (artifact.digest, 0)] {
+        let approval = format!("[[package_vouch]]\nid = 'V-1'\npackage = 'pkg:npm/bravo'\ndigest = '{digest}'\nreason = 'reviewed'\n");
+        setup.network.world.file("policy.toml", format!("{text}\n{approval}").as_bytes());
+        let said = setup.scan(&[]);
+        assert_eq!(said.0, Some(code), "{said:?}");
     }
 }

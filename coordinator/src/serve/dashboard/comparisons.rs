@@ -67,7 +67,7 @@ impl Comparisons {
             let found = store.comparisons_of(release)?;
             page.truncated |= found.truncated;
             read += found.comparisons.len();
-            let verify = |logged: &LoggedComparison| Ok((logged.log_index, logged.verify()?));
+            let verify = |logged: &LoggedComparison| Ok((logged.log_index, logged.verify()?.logged_at(logged.log_index)));
             let verified = found.comparisons.iter().map(verify).collect::<Result<Vec<_>, StoreError>>()?;
             let artifacts: BTreeSet<_> = verified.iter().map(|(_, comparison)| comparison.artifact()).collect();
             let meant = artifacts.into_iter().filter(|artifact| !is_qualified || artifact.slot.is_of(asked));

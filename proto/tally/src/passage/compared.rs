@@ -37,25 +37,25 @@ impl ComparedCase {
         compared: &[ComparisonVerdict],
         tolerance: Tolerance<'_>,
     ) -> Option<Self> {
+        if !tolerance.accepts_comparisons || decision.disposition != Disposition::NotEnoughEvidence {
+            return None;
+        }
+        let is_settled = |file: &ComparisonVerdict| known.iter().any(|one| one.state.is_seen() && file.is_settled_by(one));
+        let flagged = compared.iter().find(|file| file.objections().next().is_some() && !is_settled(file));
+        if let Some(file) = flagged.filter(|_| decision.details.caveat < Some(Caveat::Accused)) {
+            return Some(Self::flagged(decision, file));
+        }
         let (superseded, verdicts): (Vec<_>, Vec<_>) =
             known.iter().filter(|file| file.state.is_seen()).partition(|file| compared.iter().any(|one| one.supersedes(file)));
         let names_any = |files: &[&Conclusion]| files.iter().any(|file| question.names(&file.artifact));
         let is_superseded = names_any(&superseded) && !names_any(&verdicts);
         // `only` is set if a quorum of rebuilders has seen any bytes under the file's name.
         let has_verdict = (decision.ground.state().is_some_and(State::is_seen) || decision.only.is_some()) && !is_superseded;
-        if !tolerance.accepts_comparisons || decision.disposition != Disposition::NotEnoughEvidence || has_verdict {
+        if has_verdict || decision.details.caveat.is_some() {
             return None;
         }
-        let is_rebuilt = |file: &ComparisonVerdict| verdicts.iter().any(|one| one.artifact == file.artifact);
-        let open: Vec<_> = compared.iter().filter(|file| !is_rebuilt(file)).collect();
-        let flagged = open.iter().find(|file| file.objections().next().is_some());
-        if let Some(file) = flagged.filter(|_| decision.details.caveat < Some(Caveat::Accused)) {
-            return Some(Self::flagged(decision, file));
-        }
-        if decision.details.caveat.is_some() {
-            return None;
-        }
-        let agreed: Vec<_> = open.into_iter().filter(|file| question.names(&file.artifact) && file.undisputed().is_some()).collect();
+        let open = compared.iter().filter(|file| verdicts.iter().all(|one| one.artifact != file.artifact));
+        let agreed: Vec<_> = open.filter(|file| question.names(&file.artifact) && file.undisputed().is_some()).collect();
         let only: BTreeSet<_> = agreed.iter().map(|file| file.artifact.digest).collect();
         let candidates: Vec<_> =
             agreed.into_iter().filter(|file| question.digest.is_none_or(|digest| digest == file.artifact.digest)).collect();

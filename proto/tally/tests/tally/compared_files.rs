@@ -225,6 +225,18 @@ fn a_flag_holds_the_whole_release_until_the_flagged_file_has_a_verdict() {
 }
 
 #[test]
+fn builds_that_have_failed_do_not_end_a_flag() {
+    let signal = Details { departure: Some(Weight::Notable), ..Details::default() };
+    for details in [Details::default(), signal, Details { caveat: Some(Caveat::OffBranch), ..Details::default() }] {
+        for flagged in [wheel(), sdist()] {
+            let failed = |file| Conclusion { details: details.clone(), ..rebuilt(file, State::Unverified, None) };
+            let scene = Scene { known: vec![failed(wheel()), failed(sdist())], ..Scene::of(ACCEPT, of_statuses(&flagged, &[Unexplained])) };
+            assert_eq!(scene.passes_after(), None, "{details:?} {flagged:?}");
+        }
+    }
+}
+
+#[test]
 fn only_the_bytes_that_a_quorum_has_compared_pass() {
     let other = artifact("click", "8.1", b"other bytes");
     let compared = [of_statuses(&wheel(), &[Checked, Checked]), of_statuses(&other, &[Checked])].concat();

@@ -140,13 +140,17 @@ fn the_members_from_before_a_join_keep_their_threshold_only_for_flags() {
     for (rows, state) in [
         ("ff", Some(Flagged)),
         ("ffuuu", Some(Flagged)),
-        ("ffccc", Some(Checked)),
+        ("ffccc", Some(Flagged)),
         ("f..f", None),
         ("...ff", None),
         ("f..ff", Some(Flagged)),
         ("cc", None),
     ] {
         assert_eq!(Network::of(rows).verdict(&joined).state, state, "{rows}");
+    }
+    for (indexes, state) in [([98, 99], Some(Flagged)), ([99, 100], None)] {
+        let flags: Vec<_> = Network::of("ff").verified().into_iter().zip(indexes).map(|(flag, index)| flag.logged_at(index)).collect();
+        assert_eq!(tally_comparisons(&joined, &click(), &flags, &[]).state, state, "{indexes:?}");
     }
 }
 

@@ -140,7 +140,7 @@ impl Network {
         self.releases.get(package).map_or(&[], |known| &known.conclusions)
     }
 
-    /// Returns whether a file has a verdict from rebuilds, which goes before all source comparisons.
+    /// Returns whether a file has a verdict from rebuilds.
     pub(crate) fn has_rebuild_verdict(&self, package: &Purl, digest: Digest) -> bool {
         self.conclusions(package).iter().any(|file| file.artifact.digest == digest)
     }
@@ -178,7 +178,7 @@ impl Network {
     }
 
     /// Returns the finding if the operators' comparisons hold a file that may be installed, and this machine has found nothing in that
-    /// file. `files` are those that have a result. A verdict from rebuilds goes before such a finding.
+    /// file. `files` are those that have a result.
     pub(crate) fn flag(&self, package: &Purl, files: &[CheckedFile], choice: &Choice) -> Option<Flag> {
         let is_any_file = files.is_empty() && choice.installed.is_empty();
         let mut flag = Flag { operators: BTreeSet::new(), files: BTreeSet::new() };
@@ -188,7 +188,8 @@ impl Network {
             let may_be_installed = is_any_file || own.is_some() || choice.installed.contains(&digest);
             // If this machine has the finding too, its own rules and the user's approvals decide.
             let is_found_here = own.and_then(CheckedFile::account).is_some_and(has_finding);
-            if may_be_installed && !is_found_here && !self.has_rebuild_verdict(package, digest) {
+            let is_settled = self.conclusions(package).iter().any(|rebuilt| verdict.is_settled_by(rebuilt));
+            if may_be_installed && !is_found_here && !is_settled {
                 flag.operators.extend(verdict.objections().map(|vote| vote.name.clone()));
                 flag.files.insert(digest);
             }
