@@ -120,7 +120,8 @@ impl Evidence<'_> {
             // These weak hints that the build writes the file count only as long as there is no complete rebuild to check them against.
             let may_be_made = self.tree.expects(&member.path) || self.tree.translates_to(&member.path) || !has_history;
             // A file that the project has stopped committing, but still names, may come from a release step that a rebuild does not run.
-            let is_still_named = self.tree.is_versioned && self.tree.expects_file(&member.path) && always(&|known| known.has_path(member));
+            let is_still_named =
+                self.tree.is_versioned && self.tree.expects_file(&member.path) && always(&|known| known.has_installed_path(member));
             is_still_named || (may_be_made && !self.has_finished_build())
         }
     }
@@ -140,7 +141,7 @@ impl Evidence<'_> {
             Counterpart::Kin { has_namesakes } => {
                 !has_namesakes || self.tree.has_namesake(&member.path) || changes.has_word(stem(&member.path))
             }
-            Counterpart::Source => self.may_be_rewritten(member),
+            Counterpart::Source => self.may_be_rewritten(member) || self.is_committed_program(member),
             Counterpart::None => false,
         }
     }
@@ -193,9 +194,14 @@ impl Evidence<'_> {
     /// Returns whether the release's own tools may have rewritten this committed file. Always false if there is a rebuild to check it.
     fn may_be_rewritten(&self, member: &PackageFile) -> bool {
         let is_open = self.rebuilt.is_none() && self.tree.is_versioned && member.role == Role::Plain;
-        let Some(Some(committed)) = self.tree.originals.get(&member.path).filter(|_| is_open) else { return false };
-        self.tree.manifests.own.values().any(|manifest| rewrite::is_output(manifest, &member.path))
-            || syntax::differs_only_in_comments(&member.path, committed, member.content())
+        let is_output = || self.tree.manifests.own.values().any(|manifest| rewrite::is_output(manifest, &member.path));
+        is_open && matches!(self.tree.originals.get(&member.path), Some(Some(_))) && (is_output() || self.is_committed_program(member))
+    }
+
+    /// Returns whether `member` differs from the file of the release's own commit only in comments, which some release tools strip.
+    fn is_committed_program(&self, member: &PackageFile) -> bool {
+        let Some(Some(committed)) = self.tree.originals.get(&member.path) else { return false };
+        self.tree.is_versioned && member.role == Role::Plain && syntax::differs_only_in_comments(&member.path, committed, member.content())
     }
 
     /// Returns whether `member` is one of several `.pth` files for the same Python namespace package. A real build writes only one.

@@ -12,6 +12,8 @@ use crate::git::{Entry, EntryKind};
 use crate::packaging::cargo::CargoPackaging;
 use crate::packaging::npm::NpmPackaging;
 use crate::packaging::pypi::PythonPackaging;
+use crate::releases::counterparts::Counterpart;
+use crate::releases::source_changes::SourceChanges;
 use crate::testing::package;
 use crate::upgrade::FileOrigin;
 use crate::upgrade::checks::FileChecks;
@@ -173,6 +175,31 @@ fn a_file_that_the_rebuild_lacks_is_expected_only_if_the_commit_names_it_and_all
         let release = Release::wheel("1.1", settings, &[loader], &[("demo/zones.tar.gz", "new")]);
         let rebuilt = Release::wheel("1.1", settings, &[loader], &[]).published;
         assert_eq!(release.finding(earlier, Some(&rebuilt)), expected, "{settings} after {} releases", earlier.len());
+    }
+}
+
+#[test]
+fn a_named_file_that_the_rebuild_lacks_may_move_only_into_src() {
+    let named = "[tool.setuptools.package-data]\ndemo = ['zones.tar.gz']";
+    let loader = ("demo/loader.py", "read('zones.tar.gz')\n");
+    let earlier = Release::wheel("1.0", named, &[loader, ("demo/zones.tar.gz", "old")], &[]);
+    let rebuilt = Release::wheel("1.1", named, &[loader], &[]).published;
+    for (path, expected) in [("src/demo/zones.tar.gz", Finding::MaybeGenerated), ("other/demo/zones.tar.gz", Finding::NewCode)] {
+        assert_eq!(Release::wheel("1.1", named, &[loader], &[(path, "new")]).finding(&[&earlier], Some(&rebuilt)), expected, "{path}");
+    }
+}
+
+#[test]
+fn a_rebuild_does_not_make_stripped_comments_a_trust_downgrade() {
+    let source = [("demo/a.js", "// Explains.\nrun();\n")];
+    let rebuilt = Release::wheel("1.1", "", &source, &[]).published;
+    let known = Known::SourceChanges { counterpart: Counterpart::Source, changes: &SourceChanges::default() };
+    for (text, expected) in [("run();\n", Generated::Usually), ("run(1);\n", Generated::No)] {
+        let Release { packaging, published, tree } =
+            Release::new(&PythonPackaging, Release::wheel("1.1", "", &[("demo/a.js", text)], &[]).published, &source);
+        let evidence = Evidence { packer: packaging, published: &published, tree: &tree, baselines: &[], rebuilt: Some(&rebuilt) };
+        let member = published.members.iter().find(|member| member.path == "demo/a.js").unwrap();
+        assert_eq!(evidence.could_be_generated(member, known), expected, "{text}");
     }
 }
 

@@ -137,6 +137,11 @@ impl Baseline {
         self.known(member).is_some()
     }
 
+    /// Like [`Self::has_path`], but also true if the project has since moved its modules into `src`, which an installation drops.
+    pub(crate) fn has_installed_path(&self, member: &PackageFile) -> bool {
+        self.has_path(member) || member.key.strip_prefix("src/").is_some_and(|key| self.members.contains_key(key))
+    }
+
     /// Returns whether the earlier release had exactly `content` at the path of `member`.
     pub(crate) fn has_at_path(&self, member: &PackageFile, content: Digest) -> bool {
         self.known(member).is_some_and(|known| known.digest == content)
