@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
 """Replays the last lock file changes of real projects, and counts how many `quorate scan` passes on the day they were merged.
 
-Each change is scanned without and with `--rebuild`. The exit code is 1 unless at least 40 changes were run with `--rebuild`, and 95 % of
-those passed. A change is not run if a mirror or the time limit kept a package from being inspected, and no other package stopped it.
+Each change is scanned without and with `--rebuild`. Without it, unchecked code has no cooldown, because nothing but time could end that
+hold. The exit code is 1 unless at least 40 changes were run in each mode, and 95 % of those passed. A change is not run if a mirror or the
+time limit kept a package from being inspected, and no other package stopped it.
 """
 
 import argparse
@@ -120,10 +121,13 @@ def changes_of(project: Project) -> Iterator[Change]:
             yield Change(project, commit, parent, datetime.fromtimestamp(int(seconds), UTC), subject, frozenset(releases))
 
 
-def settings_for(merged: datetime) -> str:
+def settings_for(merged: datetime, rebuild: bool) -> str:
     """Lengthens each cooldown by the time since the merge, so that it holds now exactly what the default would have held then."""
     minutes_since = math.ceil((time.time() - merged.timestamp()) / 60)
-    return "[cooldown]\n" + "".join(f'{key} = "{hours * 60 + minutes_since}m"\n' for key, hours in DEFAULT_COOLDOWN_HOURS.items())
+    minutes = {key: hours * 60 + minutes_since for key, hours in DEFAULT_COOLDOWN_HOURS.items()}
+    if not rebuild:
+        minutes["unchecked"] = 0
+    return "[cooldown]\n" + "".join(f'{key} = "{value}m"\n' for key, value in minutes.items())
 
 
 def write_dependency_files(directory: Path, project: Project, revision: str) -> None:
@@ -132,11 +136,11 @@ def write_dependency_files(directory: Path, project: Project, revision: str) -> 
             (directory / file).write_bytes(content)
 
 
-def check_out(directory: Path, change: Change) -> None:
+def check_out(directory: Path, change: Change, rebuild: bool) -> None:
     """Makes a repository whose `HEAD` has the dependency files before the change, and whose working tree has those after it."""
     git(directory, "init", "--quiet", "--initial-branch=main")
     write_dependency_files(directory, change.project, change.parent)
-    (directory / "quorate.toml").write_text(settings_for(change.merged))
+    (directory / "quorate.toml").write_text(settings_for(change.merged, rebuild))
     git(directory, "add", ".")
     git(directory, "-c", "user.name=Benchmark", "-c", "user.email=benchmark@example.org", "commit", "--quiet", "--message=base")
     write_dependency_files(directory, change.project, change.commit)
@@ -160,7 +164,7 @@ def replay(change: Change, rebuild: bool, options: argparse.Namespace) -> Json:
     """Scans a change. The result has an `error` if the scan wrote no report."""
     cpu_before = children_cpu_seconds()
     with tempfile.TemporaryDirectory() as directory:
-        check_out(Path(directory), change)
+        check_out(Path(directory), change, rebuild)
         environment = {**os.environ, "GOSUMDB": "off", "QUORATE_OSV": "off"}
         ended = subprocess.run(scan_command(options, rebuild), cwd=directory, env=environment, capture_output=True, text=True, check=False)
     result = {
@@ -265,18 +269,17 @@ def main() -> int:
 
     results = read_results(options.out)
     options.out.parent.mkdir(parents=True, exist_ok=True)
-    replay_missing(changes, False, results, options)
-    if not options.no_rebuild:
-        replay_missing(changes, True, results, options)
+    modes = [False] if options.no_rebuild else list(MODES)
+    for rebuild in modes:
+        replay_missing(changes, rebuild, results, options)
 
-    for rebuild in MODES:
+    meets_goal = True
+    for rebuild in modes:
         print_causes(changes, rebuild, results)
-    for rebuild in MODES:
         for name, own in by_project.items():
             print_share(name, own, rebuild, results)
-    print_share("all", changes, False, results)
-    meets_goal = print_share("all", changes, True, results)
-    print(f"The goal of {GOAL_PERCENT} % of at least {CHANGES_RUN_MIN} changes with --rebuild is {'met' if meets_goal else 'MISSED'}.")
+        meets_goal &= print_share("all", changes, rebuild, results)
+    print(f"The goal of {GOAL_PERCENT} % of at least {CHANGES_RUN_MIN} changes is {'met' if meets_goal else 'MISSED'}.")
     return 0 if meets_goal else 1
 
 

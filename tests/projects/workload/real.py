@@ -33,11 +33,15 @@ class Mirrors:
         owner, _, name = repository.partition("/")
         return self.directories.get(self.template.format(owner=owner, name=name).lower())
 
-    def ends_before(self, repository: str, published: str) -> bool:
+    def end_of(self, repository: str) -> datetime | None:
         """As in the scan, the end with the longest prefix counts."""
         url = f"{FORGE}{repository}/".lower()
         prefixes = [prefix for prefix in self.ends if not prefix or url.startswith(f"{prefix}/")]
-        return bool(prefixes) and self.ends[max(prefixes, key=len)] < datetime.fromisoformat(published)
+        return self.ends[max(prefixes, key=len)] if prefixes else None
+
+    def ends_before(self, repository: str, published: str) -> bool:
+        end = self.end_of(repository)
+        return end is not None and end < datetime.fromisoformat(published)
 
 
 def git(directory: Path, *arguments: str) -> str:

@@ -1,0 +1,68 @@
+#!/usr/bin/env python3
+"""Scans the lock files of `first-day.json` with default settings, and counts the packages that fail or are held until accepted.
+
+The projects on which the rules were tuned are left out. Options that this script does not know are passed to `quorate scan`.
+Packages without a result, such as those without a mirror, are counted apart. The exit code is 1 if more than 5 in 1,000 need a review.
+"""
+
+import argparse
+import json
+import os
+import subprocess
+import sys
+from pathlib import Path
+
+from history import Json, git, is_benchmark_limit
+
+REVIEWS_PER_1000_MAX = 5
+
+
+def scan(project: Json, options: argparse.Namespace, scan_options: list[str]) -> list[Json]:
+    """Returns the results of a project's packages, and keeps the report beside its lock file."""
+    owner, name = project["repository"].split("/")[-2:]
+    mirror = Path(options.mirrors.format(owner=owner, name=name))
+    if not mirror.is_dir():
+        sys.exit(f"{project['repository']} has no mirror at {mirror}")
+    lock_file = options.work / name / project["lockFile"]
+    lock_file.parent.mkdir(parents=True, exist_ok=True)
+    lock_file.write_bytes(git(mirror, "cat-file", "blob", f"{project['commit']}:{project['lockFile']}"))
+    command = [options.quorate, "scan", lock_file, "--format=json", f"--cache-dir={options.work / 'cache'}", *scan_options]
+    ended = subprocess.run(command, env={**os.environ, "GOSUMDB": "off"}, capture_output=True, text=True, check=False)
+    if not ended.stdout:
+        sys.exit(ended.stderr)
+    lock_file.with_name("report.json").write_text(ended.stdout)
+    return [package for package in json.loads(ended.stdout)["packages"] if package["status"] != "skipped"]
+
+
+def needs_review(package: Json) -> bool:
+    return package["status"] == "fail" or (package["status"] == "hold" and not package.get("holdEnds"))
+
+
+def print_project(name: str, packages: list[Json]) -> None:
+    for package in packages:
+        if package["status"] != "pass" and not is_benchmark_limit(package):
+            print(f"    {package['status']} {package['package']}: {package['reason']!r}")
+    errors = sum(package["status"] == "error" for package in packages)
+    print(f"{name}: {sum(map(needs_review, packages))} of {len(packages) - errors} need a review; {errors} have no result", flush=True)
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__, allow_abbrev=False)
+    parser.add_argument("quorate", type=Path, help="the `quorate` program")
+    parser.add_argument("mirrors", help="path of each repository's git directory, with {owner} and {name}")
+    parser.add_argument("work", type=Path, help="directory for the cache and the reports")
+    options, scan_options = parser.parse_known_args()
+    counted: list[Json] = []
+    for project in json.loads(Path(__file__).with_name("first-day.json").read_text()):
+        if not project["usedForTuning"]:
+            packages = scan(project, options, scan_options)
+            print_project(project["repository"], packages)
+            counted += [package for package in packages if package["status"] != "error"]
+    reviews = sum(map(needs_review, counted))
+    is_met = bool(counted) and 1000 * reviews <= REVIEWS_PER_1000_MAX * len(counted)
+    print(f"{reviews} of {len(counted)} need a review. The goal, {REVIEWS_PER_1000_MAX} in 1,000, is {'met' if is_met else 'MISSED'}.")
+    return 0 if is_met else 1
+
+
+if __name__ == "__main__":
+    sys.exit(main())
