@@ -2,7 +2,8 @@
 """Scans the lock files of `first-day.json` with default settings, and counts the packages that fail or are held until accepted.
 
 The projects on which the rules were tuned are left out. Options that this script does not know are passed to `quorate scan`.
-Packages without a result, such as those without a mirror, are counted apart. The exit code is 1 if more than 5 in 1,000 need a review.
+A package is left out if a mirror or the time limit kept it from being inspected. Any other error counts against the scan.
+The exit code is 1 if more than 5 in 1,000 need a review.
 """
 
 import argparse
@@ -35,15 +36,14 @@ def scan(project: Json, options: argparse.Namespace, scan_options: list[str]) ->
 
 
 def needs_review(package: Json) -> bool:
-    return package["status"] == "fail" or (package["status"] == "hold" and not package.get("holdEnds"))
+    return package["status"] in ("fail", "error") or (package["status"] == "hold" and not package.get("holdEnds"))
 
 
-def print_project(name: str, packages: list[Json]) -> None:
+def print_project(name: str, packages: list[Json], left_out: int) -> None:
     for package in packages:
-        if package["status"] != "pass" and not is_benchmark_limit(package):
+        if package["status"] != "pass":
             print(f"    {package['status']} {package['package']}: {package['reason']!r}")
-    errors = sum(package["status"] == "error" for package in packages)
-    print(f"{name}: {sum(map(needs_review, packages))} of {len(packages) - errors} need a review; {errors} have no result", flush=True)
+    print(f"{name}: {sum(map(needs_review, packages))} of {len(packages)} need a review; {left_out} are left out", flush=True)
 
 
 def main() -> int:
@@ -56,8 +56,9 @@ def main() -> int:
     for project in json.loads(Path(__file__).with_name("first-day.json").read_text()):
         if not project["usedForTuning"]:
             packages = scan(project, options, scan_options)
-            print_project(project["repository"], packages)
-            counted += [package for package in packages if package["status"] != "error"]
+            inspected = [package for package in packages if not is_benchmark_limit(package)]
+            print_project(project["repository"], inspected, len(packages) - len(inspected))
+            counted += inspected
     reviews = sum(map(needs_review, counted))
     is_met = bool(counted) and 1000 * reviews <= REVIEWS_PER_1000_MAX * len(counted)
     print(f"{reviews} of {len(counted)} need a review. The goal, {REVIEWS_PER_1000_MAX} in 1,000, is {'met' if is_met else 'MISSED'}.")
