@@ -8,7 +8,7 @@ use quorate_proto::Digest;
 use super::*;
 use crate::judge::case::Unexplained;
 
-const SPECIFICATION: &str = include_str!("../../../../../docs/spec/account.md");
+const SPECIFICATION: &str = include_str!("../../../../../docs/spec/source-comparison.md");
 const CASES: u32 = 40_000;
 
 /// A predicate on a case and on the conclusion that the earlier tables gave for that case.
