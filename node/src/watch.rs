@@ -1,8 +1,7 @@
 //! Watches registries and adds new releases to the node's job queue.
 //!
 //! Each release is noticed exactly once, even if the node is killed at any moment. Jobs are stored before the cursor
-//! moves, and processed files are known by package, name and checksum. `docs/spec/watching.md` lists every write and
-//! what happens if it fails.
+//! moves, and processed files are known by package, name and checksum. [`store`] says what happens if a write fails.
 //!
 //! Data flows in one direction. [`source`] polls a registry. [`machine`], the pure core, decides what is new and when the
 //! cursor moves. Results go to the queue and to [`store`]. Each ecosystem reads its registry in its own `watch.rs`, with

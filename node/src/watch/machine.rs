@@ -1,7 +1,13 @@
 //! The core of a watch. It decides what to request next, which jobs to queue and when the cursor moves.
 //!
 //! It gets events and the current time, and returns effects. It has no clock, disk, network or random source. One machine
-//! watches one registry: its feed, a list of packages, or both. Implements `docs/spec/watching.md`.
+//! watches one registry: its feed, a list of packages, or both.
+//!
+//! A round polls the feed, requests the packages that changed or are due, and queues their new files. Files that are never rebuilt are
+//! queued too, because they get a source comparison. The cursor moves once every package is queued or postponed.
+//!
+//! npm's feed names no version. If pages have no revision either, the second of two quick releases can wait for the package's next
+//! change or turn.
 //!
 //! In scope: the order of effects, which files are new, postponed packages, feeds that go back, and pauses.
 //! Out of scope: formats, addresses and storage.

@@ -1,4 +1,11 @@
-//! Stores the cursor of a watch, and the keys of what the watch has handled. `docs/spec/watching.md`, section 5.
+//! Stores the cursor of a watch, and the keys of what the watch has handled.
+//!
+//! A round writes jobs, then keys, then the cursor. A failure or a kill at any point loses no release:
+//!
+//! - Without the jobs, the cursor stays and the page is read again. Enqueuing an existing job changes nothing.
+//! - Without the keys, the files are enqueued again, unless the node has signed a result for their bytes. An incomplete key is cut off.
+//! - The key that marks the start of a package's watch is written last. Without it, that watch starts at the next poll.
+//! - Without the cursor, the feed is read from the earlier one, and the keys identify what was handled.
 
 mod keys;
 

@@ -1,4 +1,4 @@
-//! Stores what the node follows, for `watch status` and for the next start of the watches. `docs/spec/watching.md`, section 6.
+//! Stores what the node follows, for `watch status` and for the next start of the watches.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;

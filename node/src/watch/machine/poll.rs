@@ -1,4 +1,7 @@
 //! Decides when the feed is polled, and what follows from a feed that fails, goes back or has a gap.
+//!
+//! A registry that is restored from a backup and overtakes the cursor between two polls looks like one that was never restored. Only the
+//! releases of listed packages are then found, because their pages are requested in turn.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

@@ -1,6 +1,7 @@
 //! Files of keys: the permanent one of a watch, and the generations of keys that a watch of a whole registry forgets again.
 //!
 //! A file from a change feed needs its key only for some days. After that, its upload time shows that the watch has handled it.
+//! A file can therefore be skipped if its registry first shows it more than a week after its upload.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Write as _};
