@@ -1,6 +1,9 @@
 //! Finds the settings of package clients that choose sources, patches or hooks. Implements `docs/spec/cli.md`, section "Changed files".
 //!
 //! A scan cannot follow such a setting, so a change to one needs a review.
+//!
+//! Settings that allow install scripts do not count, because a scan checks every package as if its scripts ran. A report names the changed
+//! keys and never their values, because a value may be a secret.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;

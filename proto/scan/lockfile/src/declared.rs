@@ -2,6 +2,9 @@
 //!
 //! Most clients replace an entry of the lock file that the manifest no longer allows, so a change to the manifest alone can install a
 //! release that no scan has seen. Implements `docs/spec/cli.md`, section "Changed files".
+//!
+//! Poetry's own ranges are not compared, because Poetry refuses an outdated lock file. Dynamic dependencies are compared only if setuptools
+//! reads them from a file. For the others, a change to their settings is reported, but a change to their code is not.
 
 mod catalogs;
 mod coverage;

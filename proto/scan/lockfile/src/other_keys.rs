@@ -1,6 +1,8 @@
 //! Keeps the keys of a lock file's entry that its reader has no use for, unless they are known to be harmless.
 //!
 //! Clients take an entry for the package's manifest, so an unknown key may change what is installed or run.
+//!
+//! The commands in `bin` of a new release are not compared with its manifest, because they can only start files of that release.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
