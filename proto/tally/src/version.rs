@@ -46,7 +46,8 @@ pub enum TallyVersion {
     /// `quorate-tally/14`: knows further [kinds of departure](DepartureKind), which earlier versions read as unknown, and policies may
     /// have version 7, with [cooldowns](crate::cooldown).
     V14,
-    /// `quorate-tally/15`: knows the kinds of departure for an ambiguous archive, an unknown setting, code in a version file and a late file.
+    /// `quorate-tally/15`: knows the kinds of departure for an ambiguous archive, an unknown setting, code in a version file, a late file,
+    /// hidden code and a split package.
     V15,
 }
 
