@@ -1,7 +1,7 @@
 //! The keys and values of index rows: one function for each key, and one type for each value with its reader and writer.
 //!
 //! Keys begin with a letter and a slash. Texts of any length are hashed, so that keys and values stay short. A changed key or value
-//! is a new version of the index. `docs/spec/coordinator-storage.md`, section "Rows".
+//! is a new version of the index. Hashes are SHA-256, and numbers are big-endian.
 
 // Keys leave out qualifiers and subpath, because a mirror's copy of a bad release is as bad.
 pub(crate) use quorate_lockfile::release::unqualified;

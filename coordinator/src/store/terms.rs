@@ -1,7 +1,8 @@
 //! Terms, by which incident queries find results.
 //!
 //! A term is a kind and a text, such as `commit:<hex>`, `tool:<name>` or `tool:<name>@<version>`. Package URLs have no qualifiers, and
-//! tools have their canonical names. `docs/spec/coordinator-storage.md` lists all kinds.
+//! tools have their canonical names. The other kinds are `digest:` (a file that the build used), `rebuilt:` (an output that is not the
+//! published file), `purl:`, `registry:`, `difference:`, `environment:`, `report:`, `unreported` and `cut`.
 //!
 //! Terms of a result are indexed with it. Those of the files that it names (provenance, inventory, report of differences) follow when
 //! these files arrive. A term only finds candidates: clients check the result and its evidence.

@@ -1,7 +1,7 @@
 //! The file `mesh.json` in the data folder: what a running node knows about its peers, feeds and logs.
 //!
 //! The node replaces it at most once a second, when something changed, and never reads it. The commands `peers` and
-//! `sync-status` print it. `docs/spec/cli.md` describes it.
+//! `sync-status` print it. The types below define its members.
 
 use std::fs;
 use std::io;
