@@ -15,7 +15,7 @@ pub enum Pass {
     ZipHostAndVersion,
     /// Data descriptors, zip64 fields and the UTF-8 flag on ASCII names.
     ZipLayout,
-    /// Sizes that a zip64 field repeats, though they fit into the local header.
+    /// Sizes that a zip64 field repeats, though they fit into the local header. Python before 3.11.4 writes them if zip64 is forced.
     ZipRepeatedSizes,
     /// Compression method, level and bytes of zip members.
     ZipCompression,

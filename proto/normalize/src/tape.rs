@@ -5,7 +5,6 @@
 //! 2. While the rebuilt archive is read, a [`Playback`] hashes the recorded headers with the rebuilt contents.
 //!
 //! Both archives must have their contents in the same order. Neither is read a second time.
-//! SPEC normal-form: Header replay.
 
 use quorate_proto::Digest;
 use sha2::{Digest as _, Sha256};

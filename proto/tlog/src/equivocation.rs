@@ -5,7 +5,7 @@
 //! - For two sizes, a consistency proof shows which root the larger tree has at the smaller size. If the smaller
 //!   checkpoint has another root, the log rewrote its history.
 //!
-//! `docs/spec/witness.md`, section "Two views".
+//! `docs/spec/witness.md`, section "Proof of a split view".
 
 use std::fmt;
 

@@ -4,7 +4,7 @@
 //! 2. For two sizes, [`Views::open`] lists a question: which root does the larger tree have at the smaller size?
 //! 3. [`Views::link`] takes the answer with its consistency proof. It either links the two trees, or convicts the log.
 //!
-//! Knows no peers, files or clock. `docs/spec/witness.md`, section "Views that are told".
+//! Knows no peers, files or clock. `docs/spec/witness.md`, section "Gossiped checkpoints".
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 

@@ -1,6 +1,6 @@
 //! Finds the entries of folders that only one archive has, and that unpacking the other archive creates too.
 //!
-//! SPEC normal-form: Folder entries.
+//! SPEC normal-form: Directory entries.
 
 use std::collections::BTreeSet;
 

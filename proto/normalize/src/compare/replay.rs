@@ -1,7 +1,9 @@
 //! Header replay: combines the headers of the published file with the rebuilt contents, and compares the digest.
 //!
 //! If both files have their contents in the same order, [`Tape`] has done this while they were read. Otherwise small
-//! files are read again here, and large ones get no replay. SPEC normal-form: Header replay.
+//! files are read again here, and large ones get no replay.
+//!
+//! The replay is further evidence at the levels `normal` and `manifest`. A zip has none, because no header gives its compressed bytes.
 
 use std::collections::BTreeMap;
 

@@ -1,7 +1,7 @@
 //! A coarse key for names, equal where file systems that ignore case or Unicode forms see one name.
 //!
 //! Needs no Unicode tables beyond the standard library's. It lowers case, writes full-width forms as ASCII, drops
-//! accents and splits Hangul syllables into their letters. SPEC normal-form: The fold.
+//! accents and splits Hangul syllables into their letters. SPEC normal-form: Names and links.
 
 use std::borrow::Cow;
 

@@ -1,4 +1,6 @@
 //! Golden vectors for other implementations. `QUORATE_UPDATE_VECTORS=1` writes them.
+//!
+//! Cases that need large files have no vector: decompression bombs, the limits, and more than 1,000 anomalies.
 
 use std::path::PathBuf;
 

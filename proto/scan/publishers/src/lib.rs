@@ -1,4 +1,4 @@
-//! Rebuild attestations as static files: the format, its writer and its reader. Implements `docs/spec/publishers.md`.
+//! Rebuild attestations as static files: the format, its writer and its reader. Implements `docs/spec/publication.md`.
 //!
 //! A publisher is an operator without a server. Its CI job turns [`Findings`] into one signed file with [`publish`], and puts that
 //! file on a static host. Scans and coordinators [`fetch`](fn@fetch) it as a [`Publication`].
