@@ -34,27 +34,28 @@ const KEY: Format = Format { name: "quorate-key", version: 1 };
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Config {
-    /// The data folder. One process at a time may use it.
+    /// The directory with the transparency log, the index and the evidence. Only one running coordinator may use it.
     pub data_dir: PathBuf,
-    /// Address of HTTP and gRPC; port 0 lets the system choose.
+    /// Where to serve the API, the dashboard and gRPC. With port 0 the system chooses a port, and `ready.json` names it.
     pub listen: SocketAddr,
-    /// The address at which others reach it, such as `https://quorate.example`. It stands in invitations.
+    /// The public URL for invitations, such as `https://quorate.example`. Default: that of `listen`.
     pub address: Option<String>,
-    /// The certificate for `listen`. Without this section it serves plain HTTP.
+    /// The certificate for `listen`. Renewed files apply to the next connection. Without this table, the coordinator serves plain HTTP.
     pub tls: Option<TlsSection>,
-    /// The policy that verdicts are made under.
+    /// The policy for verdicts, of at most 65,517 bytes. After a change, every artifact is tallied again. With `[shared]`, this is only the
+    /// first policy, and `quorate-coordinator policy --set` replaces it.
     pub policy: PathBuf,
     /// The key that signs verdicts. Default: the log's key.
     pub statement_key_file: Option<PathBuf>,
-    /// The name and key of the log.
+    /// The transparency log.
     pub log: LogConfig,
-    /// PostgreSQL and a bucket, which several front ends share. Without this section the log is in the data folder.
+    /// PostgreSQL and a bucket, which several front ends share. Without this table, the log is in the data directory.
     pub shared: Option<SharedSection>,
-    /// Witnesses that cosign checkpoints. Without this section checkpoints are published at once.
+    /// With this table, a checkpoint is published only after enough witnesses have cosigned it. Until then, newer verdicts have no proof.
     pub witnesses: Option<WitnessSection>,
-    /// The mesh. Without this section results come over gRPC only.
+    /// The peer-to-peer connections to nodes. Without this table, attestations arrive only over gRPC.
     pub mesh: Option<MeshSection>,
-    /// Receivers of alerts.
+    /// Alert destinations. `quorate-coordinator receiver add` adds others without a restart.
     #[serde(default)]
     pub alerts: AlertsSection,
     /// Limits of connections, time and memory.
@@ -80,7 +81,7 @@ pub struct LogConfig {
 pub struct TlsSection {
     /// The server's certificate and those of its issuers, as PEM.
     pub certificate_file: PathBuf,
-    /// Its key, as PEM.
+    /// The certificate's private key, as PEM.
     pub key_file: PathBuf,
 }
 
@@ -93,7 +94,7 @@ pub struct WitnessSection {
     /// Milliseconds within which a witness must answer.
     #[serde(default = "witness_timeout")]
     pub timeout_ms: u64,
-    /// Seconds after which the checkpoint of a log that does not grow is cosigned again.
+    /// How often an idle log's checkpoint is cosigned again. If this is too long, clients may suspect that the log hides new entries.
     #[serde(default = "recosign_after")]
     pub recosign_seconds: u64,
 }
@@ -110,21 +111,21 @@ fn recosign_after() -> u64 {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct MeshSection {
-    /// Multiaddresses to listen on.
+    /// The multiaddresses to listen on. Nodes need them, so use fixed ports.
     pub listen: Vec<String>,
     /// Multiaddresses of the first peers to dial.
     #[serde(default)]
     pub bootstrap: Vec<String>,
-    /// Number of connections. With fewer, known peers are dialled.
+    /// The coordinator connects to known peers until it has this many.
     #[serde(default = "peers_wanted")]
     pub peers_wanted: usize,
-    /// Multiaddresses at which others reach it, where it cannot find them out itself.
+    /// Public multiaddresses that the coordinator cannot discover itself, such as a forwarded port.
     #[serde(default)]
     pub external: Vec<String>,
-    /// Whether it relays connections to nodes that cannot be dialled.
+    /// Whether the coordinator relays connections for nodes behind NAT. It needs a public address.
     #[serde(default)]
     pub relay: bool,
-    /// The file with the seed of the transport key. The first start makes it.
+    /// The secret key for peer connections, which the first start creates. Default: `mesh.key` in the data directory.
     pub key_file: Option<PathBuf>,
 }
 
@@ -136,9 +137,9 @@ fn peers_wanted() -> usize {
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct AlertsSection {
-    /// Receivers over HTTP.
+    /// The destinations that get alerts over HTTP.
     pub webhook: Vec<WebhookSection>,
-    /// Receivers of e-mail.
+    /// The destinations that get alerts by email.
     pub mail: Vec<MailSection>,
 }
 
@@ -146,18 +147,18 @@ pub struct AlertsSection {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct WebhookSection {
-    /// The receiver's name. Its place in the log is kept under it.
+    /// The destination's name. Its position in the log is stored under this name, so a renamed destination starts anew.
     pub name: String,
-    /// The address.
+    /// The webhook's URL. Set either this key or `url_file`.
     pub url: Option<String>,
-    /// A file with the address, if that is a secret.
+    /// A file with the URL, if that is a secret.
     pub url_file: Option<PathBuf>,
-    /// The form of the messages.
+    /// The format of the messages.
     #[serde(default)]
     pub template: Template,
-    /// A file with the bearer token that the receiver asks for.
+    /// A file with the bearer token that the destination requires.
     pub token_file: Option<PathBuf>,
-    /// The verdicts that it gets.
+    /// The conditions that a verdict must all meet to be sent. Default: every alert.
     #[serde(default = "Filter::of_alerts")]
     pub only: Filter,
 }
@@ -185,16 +186,16 @@ pub enum Template {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct MailSection {
-    /// The receiver's name. Its place in the log is kept under it.
+    /// The destination's name. Its position in the log is stored under this name, so a renamed destination starts anew.
     pub name: String,
-    /// Addresses.
+    /// The recipients' addresses.
     pub to: Vec<String>,
     /// The sender's address. Without it, the mail program chooses one.
     pub from: Option<String>,
     /// The mail program.
     #[serde(default = "sendmail")]
     pub sendmail: PathBuf,
-    /// The verdicts that they get.
+    /// The conditions that a verdict must all meet to be sent. Default: every alert.
     #[serde(default = "Filter::of_alerts")]
     pub only: Filter,
 }
@@ -207,13 +208,13 @@ pub(crate) fn sendmail() -> PathBuf {
 #[derive(Clone, Copy, Debug, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Limits {
-    /// Seconds after which an HTTP answer is given up.
+    /// The time limit for an HTTP request or a gRPC call.
     pub request_seconds: u64,
-    /// Largest number of connections to HTTP and gRPC.
+    /// The maximum number of HTTP and gRPC connections. Keep it below half of `ulimit -n`, and above the number that your proxy opens.
     pub connections_max: usize,
-    /// Largest number of incoming mesh connections.
+    /// The maximum number of incoming peer connections.
     pub mesh_connections_max: u32,
-    /// Resident memory above which no new mesh connection is accepted.
+    /// Above this memory use, the coordinator accepts no new peer connections.
     pub memory_bytes_max: usize,
 }
 

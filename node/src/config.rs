@@ -36,46 +36,46 @@ const COMMIT_SECONDS_MAX: u64 = 43_200;
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Config {
-    /// The node's data folder, with feeds, queue, evidence and `ready.json`. Only one running node may use it.
+    /// The directory with the node's journal, queue, evidence and `ready.json`. Only one running node may use it.
     pub data_dir: PathBuf,
     /// The node's identity.
     pub node: NodeConfig,
-    /// The connection to peers.
+    /// The connections to peers.
     #[serde(default)]
     pub mesh: MeshSection,
-    /// The coordinator that receives results directly.
+    /// The coordinator that receives attestations directly. A node that cannot reach peers needs one.
     #[serde(default)]
     pub coordinator: CoordinatorConfig,
-    /// The time for which results stay hidden, until other operators have one too.
+    /// How long attestations stay sealed, so that other operators cannot copy them. Not used if the policy has only one operator.
     #[serde(default)]
     pub commit: CommitConfig,
-    /// Settings of builds.
+    /// How the node runs builds.
     #[serde(default)]
     pub build: BuildConfig,
-    /// Other machines that build for this node.
+    /// Other machines that build for this node, and hold no signing key.
     #[serde(default)]
     pub workers: WorkersConfig,
     /// Where the jobs are kept.
     #[serde(default)]
     pub queue: QueueConfig,
-    /// Registries by ecosystem.
+    /// The package registries. Credentials in a URL are sent only to that URL's host, and are never stored.
     #[serde(default)]
     pub registry: RegistryConfig,
-    /// The places to search for sources.
+    /// Where the node finds source code. See `docs/reference/git-hosts.md`.
     #[serde(default)]
     pub source: SourceConfig,
-    /// Settings of the sandbox.
+    /// How builds are isolated.
     #[serde(default)]
     pub sandbox: sandbox::Config,
-    /// The registries whose new releases are rebuilt automatically.
+    /// The releases that the node rebuilds automatically. A change feed's URL overrides the one that the network names.
     #[serde(default)]
     pub watch: WatchConfig,
-    /// Settings of a witness, which cosigns checkpoints of logs. Default: the node is not a witness.
+    /// With this table, the node is a witness, which cosigns the checkpoints of transparency logs.
     pub witness: Option<WitnessConfig>,
-    /// Resource limits of one build command.
+    /// The resource limits of one build command. If they are too low, large packages count as `build-failed`.
     #[serde(default)]
     pub limits: LimitsConfig,
-    /// Health and figures of the node over HTTP.
+    /// The node's health checks and metrics.
     #[serde(default)]
     pub monitoring: MonitoringConfig,
 }
@@ -84,17 +84,16 @@ pub struct Config {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct NodeConfig {
-    /// The node's secret key file, mode 600. Made by `quorate-node key init`.
+    /// The node's secret key file, with mode 600, from `quorate-node key init`.
     pub key: PathBuf,
-    /// The node's certificate, made by `quorate-node operator certify`. It is read again when the file changes. Before and
-    /// after its validity, the node signs nothing.
+    /// The certificate from `quorate-node operator certify`, which is read again when it changes. Without a valid one, nothing is signed.
     pub certificate: PathBuf,
-    /// The policy file. It names the network's log, the people whose orders and vouches count, and the first operators.
+    /// The policy that names the network's transparency log, the trusted signers and the first operators.
     pub policy: PathBuf,
-    /// Whether the node keeps the operators of that file. Default: no, it follows those in the network's log.
+    /// Whether the node keeps the operators of that policy, instead of following those in the network's log.
     #[serde(default)]
     pub pin_policy: bool,
-    /// A PEM file with certificate authorities that the node and its git trust beside the system's. Default: none.
+    /// A PEM file with certificate authorities to trust in addition to the system's, for the coordinator, registries and git.
     pub authorities: Option<PathBuf>,
 }
 
@@ -102,27 +101,23 @@ pub struct NodeConfig {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct MeshSection {
-    /// Multiaddresses to listen on. Default: QUIC and TCP on every interface, with ports that the system chooses.
+    /// The addresses to listen on. `ready.json` lists them. Default: QUIC and TCP on every interface, with ports that the system chooses.
     pub listen: Vec<Multiaddr>,
-    /// Multiaddresses of peers to connect to. The node keeps trying. Default: none, so the node waits for others to connect.
+    /// The peers that the node keeps trying to connect to. Without any, it waits for others to connect.
     pub bootstrap: Vec<Multiaddr>,
-    /// The node connects to known peers until it has this many connections. Default 24. With fewer than 6, gossip is slow,
-    /// and an attacker can surround the node more easily.
+    /// The node connects to known peers until it has this many. With fewer than 6, gossip is slow and the node is easier to isolate.
     pub peers_wanted: usize,
-    /// Public multiaddresses that the node cannot find out itself, such as a forwarded port. Default: none. The node still
-    /// announces the addresses that it listens on and those that peers confirm.
+    /// Further public addresses to announce, which the node cannot discover itself, such as a forwarded port.
     pub external: Vec<Multiaddr>,
-    /// Whether peers can connect to this node: `automatic` (default) finds out, `open` means yes, and `behind` means no. Then
-    /// peers reach it through relays.
+    /// Whether peers can connect to this node directly (`open`) or only through relays (`behind`). `automatic` finds out.
     pub reach: MeshReach,
-    /// Whether this node relays connections for nodes that cannot be reached directly. Default: no. Needs a public address:
-    /// `reach` then counts as `open`.
+    /// Whether this node relays connections for nodes behind NAT. It needs a public address, so `reach` then counts as `open`.
     pub relay: bool,
-    /// Most incoming connections at once. Default 256.
+    /// The maximum number of incoming connections.
     pub connections_max: u32,
-    /// Above this memory use the node accepts no new connections. Default 2 GiB.
+    /// Above this memory use, the node accepts no new connections.
     pub memory_bytes_max: usize,
-    /// Most bytes of other nodes' feeds and evidence. Default 512 MiB. Above it the oldest entries are removed.
+    /// The space for other nodes' journals and evidence, at least 1 MiB. Above it, the oldest entries are removed.
     pub others_bytes_max: u64,
 }
 
@@ -153,10 +148,9 @@ impl From<MeshReach> for Reach {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct CoordinatorConfig {
-    /// Its gRPC address, such as `http://127.0.0.1:7878`. Default: none, so results travel only through peers.
+    /// The coordinator's URL, such as `https://quorate.example`. Without it, attestations travel only through peers.
     pub submit: Option<String>,
-    /// Most builds a day that people may order. Default 24. Only people count whom the node's own policy lists with
-    /// `may = ["order"]`. 0 follows no orders.
+    /// The daily limit of builds for rebuild requests, from signers with `may = ["order"]` in the node's own policy. 0 accepts none.
     pub orders_per_day: u32,
 }
 
@@ -165,16 +159,15 @@ pub struct CoordinatorConfig {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct CommitConfig {
-    /// Whether the node commits to a result before it reveals it. Default: yes. Without commitments its votes have the grade
-    /// `follower`, and a policy may require more.
+    /// Whether the node publishes a commitment before each attestation. Without one, its votes cannot have the grade `blind`.
     pub enabled: bool,
-    /// Number of operators that must have committed, this one included, before the node reveals its result. Default: the policy's
-    /// threshold. With a lower number, others may not have seen enough to confirm this node's commitment.
+    /// How many operators, including this one, must have committed before the node reveals its attestation. With too few, others cannot
+    /// confirm that the node did not copy. Default: the policy's threshold.
     pub operators: Option<usize>,
-    /// Seconds after which the result is revealed in any case. Default 600, at most 43,200. If it is too short, slower
-    /// operators miss the chance to commit. If it is too long, verdicts wait for operators that never build.
+    /// When the attestation is revealed in any case, from 1 to 43,200. If this is too short, slower operators miss the chance to commit. If
+    /// it is too long, verdicts wait for operators that never build.
     pub deadline_seconds: u64,
-    /// Seconds to wait after the last needed commitment. Default 2, which gives the commitment time to reach all peers.
+    /// How long to wait after the last needed commitment, so that it reaches all peers.
     pub settle_seconds: u64,
 }
 
@@ -182,26 +175,24 @@ pub struct CommitConfig {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct BuildConfig {
-    /// Most builds at the same time on this machine. Default 1. With 0, only workers build.
+    /// How many builds run at once on this machine, in addition to up to two source comparisons. With 0, only workers build.
     pub jobs: usize,
-    /// The Python interpreter for builds. Default `python3`.
+    /// The Python interpreter for builds. A bare name is looked up in `PATH`.
     pub python: PathBuf,
-    /// The folder for running builds. Default: `work` in the data folder.
+    /// The directory for running builds. Default: `work` in the data directory.
     pub work_dir: Option<PathBuf>,
-    /// The folder for downloads. Nodes on one machine may share it. Default: `cache` in the data folder.
+    /// The download cache. One operator's nodes on the same machine may share it. Default: `cache` in the data directory.
     pub cache_dir: Option<PathBuf>,
-    /// Most bytes of that folder. Default 32 GiB. When it has more, the files that were not used for the longest time are
-    /// removed between two builds. If it is too small, builds fetch and make the same files again and again.
+    /// The size limit of the cache. Above it, the least recently used files are removed between builds.
     pub cache_bytes_max: u64,
-    /// A folder with reviewed definitions, one YAML file each. Default: none.
+    /// A directory with reviewed build definitions, one YAML file each.
     pub definitions: Option<PathBuf>,
-    /// The build tools to use: `exact` (default) gets the original versions, `machine` uses only what is installed.
+    /// `exact` downloads the tool versions that made a package. `machine` uses only installed tools, so fewer rebuilds are identical.
     pub toolchains: Toolchains,
-    /// Build images as `TAG=PATH`: compiled wheels with this platform tag are built in the root folder or OCI layout at this path.
-    /// Default: none.
+    /// Build images as `TAG=PATH`. Compiled wheels with this platform tag are built in the root file system or OCI layout at this path.
     pub images: Vec<ImageRule>,
-    /// Repositories as `PREFIX` or `PREFIX=MIRROR`, from which the build images that releases pin may be pulled. Default: none.
-    /// Without this and `images`, compiled wheels are not verified.
+    /// Repositories as `PREFIX` or `PREFIX=MIRROR`, from which the build images that releases pin may be pulled. You trust every image in
+    /// them. Without this key or `images`, compiled wheels are not verified.
     pub image_repositories: Vec<ImageRepository>,
 }
 
@@ -209,7 +200,7 @@ pub struct BuildConfig {
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct QueueConfig {
-    /// `[queue.postgres]`: a database that no other node uses. Default: none, so jobs are files in the data folder.
+    /// A database that no other node uses. Without it, jobs are files in the data directory. They move automatically when this changes.
     pub postgres: Option<quorate_postgres::Settings>,
 }
 
@@ -228,24 +219,23 @@ pub enum Toolchains {
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct RegistryConfig {
-    /// The operator's email or web address, for the `User-Agent` of all requests to registries. Default: none. Some registries
-    /// block programs that name nobody.
+    /// Your email address or website, for the `User-Agent` header, so that a registry can contact you instead of blocking the node.
     pub contact: Option<String>,
-    /// `[registry.pypi]`: the simple index. Default: the one that pip uses.
+    /// The simple index for Python packages. Default: the one that pip uses.
     pub pypi: RegistryAddress,
-    /// `[registry.cargo]`: the sparse index. Default: the one that cargo uses.
+    /// The sparse index for crates. Default: the one that cargo uses.
     pub cargo: RegistryAddress,
-    /// `[registry.npm]`: the registry. Default: the one that npm uses.
+    /// The npm registry. Default: the one that npm uses.
     pub npm: RegistryAddress,
-    /// `[registry.deb]`: the archive. Default: the one that apt uses.
+    /// The Debian archive. Default: the one that apt uses.
     pub deb: DebConfig,
-    /// `[registry.conda]`: a mirror of conda-forge, for toolchains. Default: the one in `.condarc`, else the channel itself.
+    /// A mirror of conda-forge, which provides cargo, Go, Java and Python. Default: the one in `.condarc`, else the channel itself.
     pub conda: RegistryAddress,
-    /// `[registry.go]`: the proxy of Go modules. Default: the one that Go uses.
+    /// The Go module proxy. Default: the one that Go uses.
     pub go: RegistryAddress,
-    /// `[registry.maven]`: the repository. Default: the one that Maven uses.
+    /// The Maven repository. Default: the mirror in `settings.xml`, else Maven's own.
     pub maven: RegistryAddress,
-    /// `[registry.buildspecs]`: a copy of the folder `content` of Reproducible Central, for hints. Default: none.
+    /// A copy of Reproducible Central's directory `content`, which has hints for Maven builds. Default: none.
     pub buildspecs: RegistryAddress,
 }
 
@@ -253,7 +243,7 @@ pub struct RegistryConfig {
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct RegistryAddress {
-    /// The base address.
+    /// The registry's base URL. Default: as stated for the enclosing table.
     pub index_url: Option<String>,
 }
 
@@ -282,11 +272,11 @@ impl RegistryConfig {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct LimitsConfig {
-    /// Seconds until the command is killed. A whole job may take eight times as long. Default 1800.
+    /// The time after which the command is killed. A whole job may take eight times as long. Default: `1800`.
     pub wall_seconds: u64,
-    /// Memory of all its processes together, in bytes. Default 4 GiB.
+    /// The memory of all of the command's processes together. Default: `4294967296` (4 GiB).
     pub memory_bytes: u64,
-    /// Most processes and threads at once. Default 512.
+    /// The maximum number of processes and threads. Default: `512`.
     pub process_count_max: u64,
 }
 
@@ -294,8 +284,7 @@ pub struct LimitsConfig {
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct MonitoringConfig {
-    /// The address of `/healthz`, `/readyz` and `/metrics`. With port 0 the system chooses a port, and `ready.json` names it.
-    /// Default: none, so the node does not serve them.
+    /// Where to serve `/healthz`, `/readyz` and `/metrics`, without authentication. With port 0, `ready.json` names the chosen port.
     pub listen: Option<SocketAddr>,
 }
 

@@ -49,13 +49,13 @@ const MESSAGE_BYTES_MAX: usize = 32 << 20;
 #[derive(Clone, Debug, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct WorkersConfig {
-    /// The address on which workers connect. Default: none, so the node has no workers.
+    /// Where workers connect, with mutual TLS. Without this key, the node has no workers.
     pub listen: Option<SocketAddr>,
-    /// Host and port at which workers reach it. Default: those of `listen`.
+    /// The host and port at which workers reach the node, for their invitations. Default: those of `listen`.
     pub address: Option<String>,
-    /// Seconds of silence after which a worker's job goes to another one. Default 30.
+    /// How long a worker may be silent before its job goes to another one, from 3 to 3,600.
     pub lease_seconds: u64,
-    /// Percent of the findings without an accusation that are built again. Default 2.
+    /// The percentage of workers' builds that another builder repeats. A build that flags a release is always repeated.
     pub check_percent: u8,
 }
 

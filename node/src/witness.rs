@@ -52,10 +52,9 @@ const EVIDENCE_MAX: usize = 16;
 pub struct WitnessConfig {
     /// The address to listen on. With port 0 the system chooses a port, and `ready.json` names it.
     pub listen: SocketAddr,
-    /// The name in cosignatures, such as `alpha.example/witness`.
+    /// The name in cosignatures, such as `alpha.example/witness`. Never change it, because another name is another witness.
     pub name: String,
-    /// The file of the cosigner's secret key, which must not be the node's key. Default: `witness/key` in the data folder. The
-    /// first start creates it.
+    /// The witness's secret key, which the first start creates. It must not be the node's. Default: `witness/key` in the data directory.
     pub key: Option<PathBuf>,
     /// Verifier keys of the witnessed logs, in addition to the log in the policy's `[log]`.
     #[serde(default)]

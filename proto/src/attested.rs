@@ -49,9 +49,9 @@ pub struct Signers {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct BuilderKey {
-    /// Its name in results.
+    /// The builder's name in attestations.
     pub name: String,
-    /// Its public key in PEM.
+    /// The builder's public key, as PEM. It may sign for any repository.
     pub pem: String,
 }
 

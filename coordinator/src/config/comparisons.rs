@@ -16,10 +16,15 @@ use crate::store::state::LOGS_COMPARISONS;
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct LogSection {
+    /// The log's name, such as `quorate.example/log`. Never change it once the log has an entry, because clients would see another log.
     origin: String,
+    /// The log's secret key file, with mode 600, from `quorate-coordinator init`.
     key_file: PathBuf,
+    /// URLs or absolute paths of the log's mirrors. At startup, they show whether the data directory is an old copy.
     #[serde(default)]
     mirrors: Vec<String>,
+    /// Whether source comparisons are logged. Upgrade all monitors first, because a release that predates comparisons reports each one as a
+    /// finding. Default: `true`, unless such a release began the log.
     comparisons: Option<bool>,
 }
 

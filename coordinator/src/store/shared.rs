@@ -59,9 +59,9 @@ const CHECKPOINTS: [&str; 2] = ["log/checkpoint", "checkpoint.waiting"];
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct SharedSection {
-    /// The database.
+    /// The database. Its replication must be synchronous.
     pub postgres: Settings,
-    /// The bucket.
+    /// An S3-compatible bucket that supports conditional writes.
     pub bucket: BucketSection,
 }
 

@@ -20,17 +20,17 @@ const SEVERITIES: [Severity; 4] = [Severity::Low, Severity::Medium, Severity::Hi
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields, default = "Filter::of_alerts")]
 pub struct Filter {
-    /// Patterns of packages, of which one must match. Empty: every package.
+    /// The package must match one of these patterns. Default: every package.
     pub packages: Vec<PurlPattern>,
-    /// States. Empty: every state.
+    /// The verdict must have one of these states. Default: every state.
     pub states: Vec<State>,
-    /// The least severity.
+    /// The minimum severity. A `compromised` file is `critical`; `contested` verdicts, flags and risk signals have no severity.
     pub severity: Option<Severity>,
-    /// The least alarm.
+    /// The minimum severity after the package's release history has raised it.
     pub alarm: Option<Severity>,
-    /// Whether only verdicts that need attention are wanted.
+    /// Whether to send only alerts, which are the verdicts that need attention.
     pub attention: bool,
-    /// Whether early warnings are wanted too: verdicts that only a grace time keeps from being alerts.
+    /// Whether to also send early warnings, for verdicts that will become alerts when their grace period ends.
     pub early: bool,
     /// Packages that match too, in the short form.
     #[serde(skip)]

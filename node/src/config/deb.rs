@@ -16,25 +16,25 @@ use crate::watch::source::Places;
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct DebConfig {
-    /// The base address of the archive whose packages are rebuilt, which contains `dists` and `pool`. Default: `mirror_url`.
+    /// The URL of the archive whose packages are rebuilt, which contains `dists` and `pool`. Default: `mirror_url`.
     pub index_url: Option<String>,
     /// A mirror of Debian's own archive. Default: the one that apt uses, else the network's.
     pub mirror_url: Option<String>,
     /// Debian's security archive. Default: the one that apt uses, else the network's.
     pub security_url: Option<String>,
-    /// A keyring. Only its keys may sign the archive and its snapshots. Default: Debian's own keys.
+    /// The only keys that may sign the archive and its snapshots. Default: Debian's own keys.
     pub keyring: Option<PathBuf>,
-    /// The suites to search for a package URL without `distro`, in this order. Default: this machine's suite, then Debian's
-    /// others.
+    /// The suites to search, in order, for a package URL without `distro`. Default: this machine's suite, then Debian's others.
     pub suites: Vec<String>,
     /// The suite of Debian's mirror in which builds run. Needed if `index_url` has only some packages, and so cannot make a
     /// whole system. Default: the suite that has the package.
     pub base: Option<String>,
-    /// A folder with `.buildinfo` files, which name the original package versions. Default: none.
+    /// A directory with `.buildinfo` files, which list the package versions of the original builds.
     pub buildinfo_dir: Option<PathBuf>,
-    /// A service with `.buildinfo` files below `buildinfo-pool`. Default: the network's. Without such a file, builds use today's versions.
+    /// A service with `.buildinfo` files below `buildinfo-pool`. Without such a file, a build uses current tools, which can cause a
+    /// mismatch. Default: the network's.
     pub buildinfo_url: Option<String>,
-    /// A snapshot archive, for versions that the suites no longer have. Default: the network's.
+    /// A snapshot archive with `archive` and `mr`, for versions that have left the suites. Default: the network's.
     pub snapshot_url: Option<String>,
 }
 

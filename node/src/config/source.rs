@@ -13,31 +13,30 @@ pub struct SourceConfig {
     /// Mirrors as `PREFIX=TEMPLATE`. Repositories under the prefix are read from the template, which contains `{owner}` and
     /// `{name}`.
     pub git_mirrors: Vec<String>,
-    /// The times at which mirrors end, as `[PREFIX=]TIME`. A younger release that its mirror lacks waits. Default: none, so mirrors
-    /// count as current, and an outdated one makes honest releases suspect.
+    /// When mirrors were last updated, as `[PREFIX=]TIME`. A newer release that its mirror lacks waits. Without this key, mirrors count as
+    /// current, so an outdated one makes legitimate releases suspect.
     pub git_mirror_ends: Vec<MirrorEnd>,
-    /// A file with one such end on each line, which the mirror's update job writes. Each job reads it anew. Default: none.
+    /// A file with one `[PREFIX=]TIME` on each line, which the mirror's update job writes. It is read again for each job.
     pub git_mirror_ends_file: Option<PathBuf>,
-    /// Self-hosted forges whose repositories may be cloned, as host names or beginnings of addresses. Default: none.
+    /// The self-hosted git hosts that the node may clone from, as host names or URL prefixes.
     pub git_forges: Vec<Forge>,
-    /// Tokens for forges, as `HOST=FILE`. Default: those in the forges' usual variables, such as `GITHUB_TOKEN`. Without a token,
-    /// large forges limit downloads, and jobs wait.
+    /// Tokens for git hosts, as `HOST=FILE`. Without a token, large hosts limit downloads, and jobs wait. Default: the host's usual
+    /// variable, such as `GITHUB_TOKEN`.
     pub git_tokens: Vec<TokenFile>,
-    /// Hosts on which everything that the token can read may appear in public results. Default: none, so a token is used only for
-    /// repositories that the forge also shows without it. A wrong entry can publish private code.
+    /// Hosts on which everything that the token can read may appear in public attestations, so a wrong entry can publish private code. On
+    /// other hosts, a token is used only for public repositories.
     pub git_all_public: Vec<ForgeHost>,
-    /// Public repositories on self-hosted forges and mirrors. The node believes "not found" only while the host shows one of them.
-    /// Default: none, so the node uses repositories that it has read there.
+    /// Public repositories on self-hosted git hosts and mirrors. The node believes a host's "not found" while one of them answers. Default:
+    /// the repositories that the node has read there.
     pub git_public_repositories: Vec<PublicRepository>,
-    /// Whether to clone repositories that have no mirror from their forge: `clone`, which `setup` writes, or `never` (default).
-    /// With `never`, releases from such repositories get no result.
+    /// Whether to clone repositories that have no mirror. With `never`, their releases get no attestation. `setup` writes `clone`, and
+    /// `QUORATE_GIT_DIRECT=never` overrides it.
     pub git_direct: GitDirect,
-    /// An allowed-signers file for ssh-keygen, to verify signatures of tags and commits. Without it, results list the
-    /// signatures as not verified.
+    /// An allowed-signers file for ssh-keygen. Without it, SSH signatures of tags and commits are recorded, but not verified.
     pub git_allowed_signers: Option<PathBuf>,
     /// A keyring for gpgv, for OpenPGP signatures of tags and commits.
     pub git_keyring: Option<PathBuf>,
-    /// Whether to search for sources in Debian: `off`, or `this-machine` (default) with `registry.deb.mirror_url` or apt's mirror.
+    /// Whether to search Debian for signed source archives. `this-machine` uses `registry.deb.mirror_url` or apt's mirror.
     pub debian: DebianSource,
 }
 

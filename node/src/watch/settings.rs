@@ -25,43 +25,44 @@ pub const PACKAGES_MAX: usize = 20_000;
 #[derive(Clone, Debug, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct WatchConfig {
-    /// Package URLs to watch. With a version: all files of that release. Without a version: all new releases, and earlier
-    /// ones as `backlog` says. Nothing is rebuilt twice. An action may also be written as `github:OWNER/REPOSITORY[/DIRECTORY]`.
+    /// Up to 20,000 packages to watch. With a version, all files of that release are rebuilt. Without one, all new releases are, and
+    /// earlier ones as `backlog` says. Write a GitHub Action as `github:OWNER/REPOSITORY[/DIRECTORY]`.
     #[serde(deserialize_with = "selectors")]
     pub packages: Vec<Purl>,
-    /// Registries in which to watch all packages. Default: none.
+    /// The registries in which to watch all packages. A public registry has far more releases than one machine can rebuild.
     pub feeds: Vec<Kind>,
-    /// Registries that the network may have this node follow whole. Default: none.
+    /// The registries in which the network may ask this node to watch all packages.
     pub network_registries: Vec<Kind>,
-    /// Seconds between two requests for a listed package, and between two polls of an index of Debian or Maven. Default 300.
+    /// The polling interval for listed packages and for the indexes of Debian and Maven, from 1 to 86,400. In each interval, the node polls
+    /// at most 300 packages of a registry, or 20 while a change feed announces them, or 25 of Maven.
     pub every_seconds: u64,
-    /// Seconds between two polls of any other feed, unless `every_seconds` is less. Default 30.
+    /// The polling interval for other change feeds, from 1 to 86,400, unless `every_seconds` is shorter.
     pub feed_seconds: u64,
-    /// Seconds for which a feed may announce nothing. Default 3600; 0 sets no limit.
+    /// How long a change feed may be silent before it counts as failed; for Maven at least 30 days. Set 0, no limit, for a quiet registry.
     pub silence_seconds: u64,
-    /// Whether the feed is read for listed packages too. Default: yes.
+    /// Whether change feeds are read for listed packages too. Otherwise these are polled, which is slower and needs more requests.
     pub listed_by_feed: bool,
-    /// Which earlier releases of a newly watched package to rebuild: `none`, `latest` (default) or `all`.
+    /// Which earlier releases of a newly watched package to rebuild.
     pub backlog: Backlog,
-    /// Most entries of the network's watch list to follow. Default 5000.
+    /// How many entries of the network's watch list the node follows at most. With 0, it follows none.
     pub network_max: usize,
-    /// Whether that list counts for a private registry too. Default: no.
+    /// Whether that list also applies to registries that need credentials. Public attestations could then name private packages.
     pub network_in_private: bool,
-    /// Whether a large network's list and whole registries are shared with other operators. Default: yes. `packages` never are.
+    /// Whether a large network's operators divide its watch list and entire registries among them. A node builds all of its `packages`.
     pub share: bool,
-    /// Seconds that other operators get for a release before the next ones step in. Default 1200.
+    /// How long the assigned operators get for a release before the next ones step in, from 1 to 86,400.
     pub step_in_seconds: u64,
-    /// The section `[watch.pypi]`.
+    /// The change feed of PyPI.
     pub pypi: PypiFeed,
-    /// The section `[watch.npm]`.
+    /// The change feed of npm.
     pub npm: NpmFeed,
-    /// The section `[watch.cargo]`.
+    /// The change feed for crates.
     pub cargo: CargoFeed,
-    /// The section `[watch.go]`.
+    /// The index of Go modules. Default: that of the public proxy, or `index` below any other proxy.
     pub go: IndexFeed,
-    /// The section `[watch.maven]`.
+    /// The directory of Maven's incremental index. Default: `.index` below the repository.
     pub maven: IndexFeed,
-    /// The section `[watch.deb]`.
+    /// The parts of the Debian archive to watch.
     pub deb: DebFeed,
 }
 
@@ -69,8 +70,7 @@ pub struct WatchConfig {
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct PypiFeed {
-    /// The XML-RPC address of the changelog. Default: `pypi` beside the index. If there is none, the index's list of projects
-    /// is used.
+    /// The URL of the XML-RPC changelog. If none exists, the node reads RSS and the list of projects. Default: `pypi` beside `simple`.
     pub changelog_url: Option<String>,
 }
 
@@ -78,7 +78,7 @@ pub struct PypiFeed {
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct NpmFeed {
-    /// The address of the database with `_changes`. Default: the registry itself.
+    /// The URL of the database with `_changes`. The public registry has it on another host, which you must name. Default: the registry.
     pub changes_url: Option<String>,
 }
 
@@ -86,7 +86,7 @@ pub struct NpmFeed {
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct CargoFeed {
-    /// The address of the RSS feed. Default: `rss/updates.xml` beside the registry's downloads.
+    /// The URL of the RSS feed. Default: `rss/updates.xml` beside the downloads, if those are on the registry's own hosts.
     pub updates_url: Option<String>,
 }
 
@@ -95,7 +95,7 @@ pub struct CargoFeed {
 #[serde(default, deny_unknown_fields)]
 #[non_exhaustive]
 pub struct IndexFeed {
-    /// The address of Go's index of modules, or the folder of Maven's index. Default: the one that belongs to the registry.
+    /// The URL of the index. Default: as stated for the enclosing table.
     pub index_url: Option<String>,
 }
 
@@ -103,11 +103,11 @@ pub struct IndexFeed {
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct DebFeed {
-    /// Suites. Default: those of `[registry.deb]`, else those in which packages are searched.
+    /// The suites to watch. Default: those of `[registry.deb]`, else those in which packages are searched.
     pub suites: Vec<String>,
-    /// Components. Default: `main`.
+    /// The components to watch. Default: `["main"]`.
     pub components: Vec<String>,
-    /// Architectures. Default: this machine's. Each one includes the packages for all architectures.
+    /// The architectures to watch. Each one includes the architecture-independent packages. Default: this machine's.
     pub architectures: Vec<String>,
     /// The keys that may sign. Default: those of `[registry.deb]`, else Debian's keyring.
     pub keyring: Option<PathBuf>,

@@ -42,15 +42,15 @@ pub struct PackageVouch {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct VouchedMember {
-    /// Its path below the top folder. A wheel's own folders are `*.dist-info` and `*.data`.
+    /// The file's path below the package's top directory. A wheel's own directories are written as `*.dist-info` and `*.data`.
     pub member: String,
-    /// SHA-256 of the published content. If absent, the published file lacks the member.
+    /// The digest of the published content. Without it, the approval is for the file's absence.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub content: Option<Digest>,
-    /// The content's digest without the release's version, from the [account](crate::account::Account::unstamped).
+    /// The content's digest without the release's version, from the source comparison's `unstamped`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unstamped: Option<Digest>,
-    /// Whether it is about the member's type or executable bit, instead of its content.
+    /// Whether the approval is for the file's type or executable bit, instead of its content.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub metadata: bool,
 }

@@ -46,9 +46,13 @@ pub struct Cooldowns {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct CooldownTable {
+    /// The cooldown for a release that is verified or has only checked changes. Every other release waits at least as long. Default: `0`.
     checked: Option<Span>,
+    /// The cooldown for generated or compiled code that nobody has rebuilt, and for a release without a repository. Default: `"48h"`.
     unchecked: Option<Span>,
+    /// The cooldown for a weak risk signal. Default: `"48h"`, or `strong_signal` if that is shorter.
     weak_signal: Option<Span>,
+    /// The cooldown for a strong risk signal. Default: the policy's `gate.wait_days`, else `"14d"`.
     strong_signal: Option<Span>,
 }
 

@@ -37,7 +37,7 @@ const THROTTLED_MAX: Duration = Duration::from_secs(10);
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct BucketSection {
-    /// Such as `s3://bucket/folder`.
+    /// The bucket and a prefix in it, such as `s3://quorate/coordinator`.
     pub url: String,
     /// The server, such as `https://s3.example`. Default: Amazon's.
     pub endpoint: Option<String>,

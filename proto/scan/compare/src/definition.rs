@@ -147,19 +147,27 @@ struct Versioned {
 #[derive(Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 struct Text {
+    /// The version of the format, which is 1.
     #[serde(rename = "version")]
     _version: IgnoredAny,
+    /// The release's package URL, with a version.
     package: String,
+    /// The name of the published file. Default: all files of the release.
     artifact: Option<String>,
+    /// Why the definition is needed, in at most 2,048 bytes.
     reason: String,
+    /// From 1 to 64 overrides, each for a different setting.
     overrides: Vec<OverrideText>,
 }
 
 #[derive(Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 struct OverrideText {
+    /// `source.repository`, `source.commit`, `source.directory`, `source-date-epoch`, `toolchain.NAME` or `variable.NAME`.
     set: String,
+    /// The value to use, of at most 512 bytes.
     to: String,
+    /// The value that was inferred when the definition was reviewed. It lets `quorate-node definition check` find outdated overrides.
     instead_of: Option<String>,
 }
 

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Settings {
-    /// Such as `postgresql://quorate@db.example/quorate`. Other machines are reached with TLS, unless it has `?sslmode=disable`.
+    /// A URL such as `postgresql://quorate@db.example/quorate`. Remote connections use TLS, unless the URL has `?sslmode=disable`.
     pub url: String,
     /// A file with the password. It is read for each new connection.
     pub password_file: Option<PathBuf>,

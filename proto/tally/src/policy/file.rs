@@ -1,4 +1,4 @@
-//! The keys of a policy file. Only `version`, `threshold` and `operator` are required. Reference: `docs/spec/tally.md`.
+//! The keys of a policy file. Only `version`, `threshold` and `operator` are required. Reference: `docs/reference/settings.md`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::{NonZeroU64, NonZeroUsize};
@@ -28,61 +28,97 @@ pub(super) struct Versioned {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct PolicyFile {
+    /// The version of the format, from 1 to 7. A key that needs a later version is refused.
     #[expect(dead_code, reason = "`Versioned` has read it; here it only has to be a known key")]
     version: IgnoredAny,
+    /// How many members must agree, from 1 to their number. The members are the operators and groups that are in no group. `"majority"`
+    /// needs version 5.
     pub(super) threshold: Threshold,
+    /// How long after an upload a maintainer may still push the release's commit. Needs version 5. Default: `15`.
     pub(super) grace_minutes: Option<u32>,
+    /// Attestations that are older than this do not count. Default: no limit.
     pub(super) max_age_days: Option<u32>,
+    /// The evidence of independence that a vote needs: sealed first (`blind`), `witnessed`, or unproven (`follower`). Default: all.
     pub(super) grades: Option<Vec<Grade>>,
+    /// The operators whose nodes may vote.
     pub(super) operator: Vec<Operator>,
+    /// The size of the network before each join, so that a new operator does not undo earlier verdicts. Needs version 6.
     #[serde(default)]
     pub(super) join: Vec<Join>,
+    /// Rebuilders outside the network, such as a distribution's rebuilderd. Each must be in a group. Needs version 4.
     #[serde(default)]
     pub(super) rebuilder: Vec<Rebuilder>,
+    /// Members that together have one vote.
     #[serde(default)]
     pub(super) group: Vec<Group>,
+    /// How many different values of an attribute the agreeing operators must have, such as `country = 2`.
     #[serde(default)]
     pub(super) distinct: BTreeMap<Attribute, usize>,
+    /// Which rebuild attestations count.
     #[serde(default)]
     pub(super) allow: Allow,
+    /// Which verdicts meet the policy.
     #[serde(default)]
     pub(super) accept: Accept,
+    /// The consequence of each state, such as `suspect = "warn"`. It overrides `[accept]`.
     #[serde(default)]
     pub(super) states: BTreeMap<State, Consequence>,
+    /// The consequence of `suspect` at each severity, such as `low = "warn"`. It overrides `[states]`. Needs version 5.
     pub(super) severities: Option<BTreeMap<Severity, Consequence>>,
+    /// Other rules for some packages. The first entry that matches applies, and each of its keys replaces the general one as a whole.
     #[serde(default)]
     pub(super) package: Vec<PackageRule>,
+    /// The trusted signers whose declarations count.
     #[serde(default)]
     pub(super) person: Vec<Person>,
+    /// Your approvals of one exact difference in one file.
     #[serde(default)]
     pub(super) vouch: Vec<Vouch>,
+    /// Your approvals for a package, which `quorate incident vouch --entry` prints. Each needs `members`, `repository` or `digest`. Needs
+    /// version 5.
     #[serde(default)]
     pub(super) package_vouch: Vec<PackageVouch>,
+    /// The files or packages that you know to be compromised.
     #[serde(default)]
     pub(super) advisory: Vec<Advisory>,
+    /// Single attestations that do not count.
     #[serde(default)]
     pub(super) retraction: Vec<Retraction>,
+    /// The nodes or operators that you no longer trust.
     #[serde(default)]
     pub(super) revocation: Vec<Revocation>,
+    /// The transparency log that must contain a verdict.
     pub(super) log: Option<LogPolicy>,
+    /// What the gate and admission do with files that have too little evidence. Needs version 3.
     pub(super) gate: Option<GateRules>,
+    /// How long new releases are held. Even an empty table switches cooldowns on; see `docs/reference/results.md`. Needs version 7.
     cooldown: Option<CooldownTable>,
+    /// The cooldown for each risk signal, with the same values as in `quorate.toml`. Needs version 7.
     signals: Option<SignalTable>,
+    /// How the network's source comparisons count. Needs version 7.
     pub(super) comparisons: Option<Comparisons>,
+    /// Whose provenance a node verifies. A node takes this from its own policy file, never from the network. Needs version 5.
     pub(super) provenance: Option<Signers>,
 }
 
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Operator {
+    /// The name in reports: 1 to 64 letters, digits, spaces, `-`, `_` or `.`.
     pub(super) name: String,
+    /// The operator's root key.
     pub(super) key: OperatorId,
-    /// The index in the log at which its membership begins. Absent: it has always been a member.
+    /// The log index at which the operator's membership begins. Needs version 6. Default: always a member.
     pub(super) since: Option<u64>,
+    /// The operator's organisation, for `distinct`.
     pub(super) organisation: Option<String>,
+    /// The operator's country, such as `DE`, for `distinct`.
     pub(super) country: Option<String>,
+    /// The operator's network, such as `AS64500`, for `distinct`.
     pub(super) network: Option<String>,
+    /// The lineage of the operator's build environment, such as `debian`, for `distinct`.
     pub(super) environment: Option<String>,
+    /// The operator's node software, such as `quorate-node`, for `distinct`.
     pub(super) implementation: Option<String>,
 }
 
@@ -90,10 +126,11 @@ pub(super) struct Operator {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Join {
+    /// The log index of the join.
     pub(super) index: u64,
-    /// The number of members before it.
+    /// The number of members before the join.
     pub(super) members: usize,
-    /// The threshold before it, if that is a number and has risen since.
+    /// The threshold before the join, if that is a number and has risen since.
     pub(super) threshold: Option<NonZeroUsize>,
 }
 
@@ -101,9 +138,9 @@ pub(super) struct Join {
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Rebuilder {
-    /// Its name in the policy.
+    /// The rebuilder's name, with the same limits as an operator's.
     pub name: String,
-    /// The key that signs its attestations.
+    /// The key that signs its attestations. It may also be `p256:` and 128 hex digits, or the PEM that the rebuilder publishes.
     pub key: RebuilderKey,
 }
 
@@ -113,7 +150,7 @@ pub struct Rebuilder {
 pub struct LogPolicy {
     /// The log's origin line.
     pub origin: String,
-    /// Its C2SP verifier key.
+    /// The log's C2SP verifier key.
     pub key: String,
     /// A C2SP `tlog-policy` text with the witnesses that must have cosigned the checkpoint. Its `log` lines are ignored.
     pub witnesses: Option<String>,
@@ -143,8 +180,11 @@ pub enum Consequence {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Group {
+    /// The group's name.
     pub(super) name: String,
+    /// How many of the group's members must agree, from 1 to their number.
     pub(super) k: usize,
+    /// The names of operators, rebuilders and other groups. Each can be in only one group.
     pub(super) members: Vec<String>,
 }
 
@@ -152,15 +192,17 @@ pub(super) struct Group {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub(super) struct Allow {
+    /// The comparison levels at which an `equivalent` rebuild counts.
     pub(super) levels: Vec<Level>,
-    /// Allowed kinds of source. The default depends on the policy's version.
+    /// The allowed kinds of source. Default: `["git", "source-archive"]`, and all kinds before version 5.
     pub(super) sources: Option<Vec<SourceKind>>,
+    /// The highest allowed risk of a normalisation pass.
     pub(super) risk_max: Risk,
-    /// Allowed normalisation passes, as `name` or `name/version`. All if absent.
+    /// The allowed normalisation passes, as `name` or `name/version`, such as `zip-times`. Default: all.
     pub(super) passes: Option<Vec<String>>,
-    /// Allowed assists, by name. All if absent.
+    /// The allowed inferred build settings, such as `source-date-epoch`. Needs version 2. Default: all.
     pub(super) assists: Option<Vec<String>>,
-    /// Highest allowed risk of an assist. No limit if absent.
+    /// The highest allowed risk of an inferred build setting. Needs version 2. Default: no limit.
     pub(super) assist_risk_max: Option<Risk>,
 }
 
@@ -168,6 +210,7 @@ pub(super) struct Allow {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub(super) struct Accept {
+    /// The states that pass. Here and in `[states]`, `unverified` needs version 5.
     pub(super) states: Vec<State>,
 }
 
@@ -175,16 +218,26 @@ pub(super) struct Accept {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct PackageRule {
+    /// The packages to which the entry applies.
     #[serde(rename = "match")]
     pub(super) pattern: PurlPattern,
+    /// How many members must agree. Default: the general rule.
     pub(super) threshold: Option<usize>,
+    /// How long after an upload the commit may still be pushed. Default: the general rule.
     pub(super) grace_minutes: Option<u32>,
+    /// The maximum age of an attestation. Default: the general rule.
     pub(super) max_age_days: Option<u32>,
+    /// The evidence of independence that a vote needs. Default: the general rule.
     pub(super) grades: Option<Vec<Grade>>,
+    /// How diverse the agreeing operators must be. Default: the general rule.
     pub(super) distinct: Option<BTreeMap<Attribute, usize>>,
+    /// Which rebuild attestations count. Default: the general rule.
     pub(super) allow: Option<Allow>,
+    /// Which verdicts meet the policy. Default: the general rule.
     pub(super) accept: Option<Accept>,
+    /// The consequence of each state. Default: the general rule.
     pub(super) states: Option<BTreeMap<State, Consequence>>,
+    /// The consequence of `suspect` at each severity. Default: the general rule.
     pub(super) severities: Option<BTreeMap<Severity, Consequence>>,
 }
 
@@ -192,10 +245,13 @@ pub(super) struct PackageRule {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Person {
+    /// The signer's name, with the same limits as an operator's.
     pub(super) name: String,
+    /// The signer's key.
     pub(super) key: SignerId,
+    /// At least one right: to sign advisories, approvals, and from version 3 offline verdict databases (`pack`) or rebuild requests.
     pub(super) may: BTreeSet<May>,
-    /// The only packages on which the person has an effect. All if absent.
+    /// The only packages for which the signer counts. It cannot be combined with `pack`. Needs version 5. Default: all.
     pub(super) packages: Option<Vec<PurlPattern>>,
 }
 
@@ -217,12 +273,15 @@ pub(crate) enum May {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Vouch {
+    /// The approval's name in reports.
     pub(super) id: String,
     /// The published file.
     pub(super) digest: Digest,
-    /// The other result that rebuilds give, as in [`Ballot::Different`](crate::Ballot::Different).
+    /// The rebuilt file's digest or the finding, as the votes name it, such as `nf1:…`.
     pub(super) rebuilt: String,
+    /// When the approval expires.
     pub(super) until: Timestamp,
+    /// Why the difference is benign.
     pub(super) reason: String,
 }
 
@@ -230,13 +289,20 @@ pub(super) struct Vouch {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct PackageVouch {
+    /// The approval's name in reports.
     pub(super) id: String,
+    /// The package, without a version.
     pub(super) package: Purl,
+    /// The reviewed files inside the package, which are approved in every release.
     #[serde(default)]
     pub(super) members: Vec<VouchedMember>,
+    /// The URL of the repository to which the package has moved.
     pub(super) repository: Option<String>,
+    /// One published file that is approved as a whole.
     pub(super) digest: Option<Digest>,
+    /// When the approval expires. Default: never.
     pub(super) until: Option<Timestamp>,
+    /// Why the finding is benign.
     pub(super) reason: String,
 }
 
@@ -244,11 +310,11 @@ pub(super) struct PackageVouch {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Advisory {
-    /// Its id.
+    /// The advisory's name in reports.
     pub id: String,
-    /// The file, unless it names packages.
+    /// The compromised file. Set either this key or `package`.
     pub digest: Option<Digest>,
-    /// The packages, unless it names a file.
+    /// The compromised packages.
     pub package: Option<PurlPattern>,
     /// What is wrong with them.
     pub reason: String,
@@ -258,8 +324,9 @@ pub struct Advisory {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Retraction {
-    /// The result's envelope digest.
+    /// The digest of the attestation's envelope, or of an outside rebuilder's log entry.
     pub(super) result: Digest,
+    /// A note for readers of the policy.
     #[serde(rename = "reason")]
     pub(super) _reason: Option<String>,
 }
@@ -268,11 +335,13 @@ pub(super) struct Retraction {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Revocation {
+    /// The revoked node. Set either this key or `operator`.
     pub(super) node: Option<NodeId>,
-    /// The first sequence number of the node's feed that no longer counts.
+    /// With `node`, the first sequence number of its journal that no longer counts. Default: `0`.
     pub(super) since: Option<u64>,
-    /// An operator, by name: nothing counts that any of its nodes ever signed.
+    /// The revoked operator's name. Nothing that its nodes ever signed counts, so this key cannot be combined with `since`.
     pub(super) operator: Option<String>,
+    /// Why the key is revoked.
     pub(super) reason: String,
 }
 

@@ -14,15 +14,15 @@ const DAY: Duration = Duration::from_hours(24);
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct GateRules {
-    /// Whether files are really blocked.
+    /// With `observe`, everything passes, and the gate only records what it would block.
     pub mode: GateMode,
-    /// What happens to a file without enough evidence that is younger than `wait_days`.
+    /// Whether a file that lacks evidence and is younger than `wait_days` passes with a warning, is held, or is rebuilt by your own node.
     pub unknown: Unknown,
-    /// The age from which on a file without enough evidence passes, and a notable one.
+    /// The cooldown for a file without enough evidence, and by default for one that is held for review.
     pub wait_days: u32,
-    /// The age from which on a verified file passes. If absent, it passes at once.
+    /// The cooldown for a file that meets the policy. Needs version 6. Default: `0`.
     pub verified_wait_hours: Option<u32>,
-    /// Packages that pass whatever is known of them.
+    /// Packages that pass regardless of the evidence.
     pub exception: Vec<Exception>,
 }
 
@@ -54,10 +54,10 @@ pub enum Unknown {
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Exception {
-    /// Their package URLs.
+    /// The packages that pass.
     #[serde(deserialize_with = "pattern")]
     pub package: PurlPattern,
-    /// The end of the exception.
+    /// When the exception expires. A date such as `2027-01-31` counts to its end, in UTC.
     #[serde(deserialize_with = "end")]
     pub until: Timestamp,
     /// Why they pass.

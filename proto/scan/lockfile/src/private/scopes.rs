@@ -39,8 +39,12 @@ pub enum Privacy {
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Scope {
+    /// Patterns such as `npm:@corp`, `pypi:corp-*`, `cargo:corp-*`, `go:git.corp.example/team`, `maven:com.corp` or `github:corp`. They
+    /// match the first segments of a name in any letter case, and `*` stands for any text within a segment.
     packages: Vec<Pattern>,
+    /// The registry's `http` or `https` URL, without credentials. For skipped Go modules that have no proxy, give their git host.
     registry: RegistryUrl,
+    /// Whether the packages are checked in that registry, or skipped. Advisories apply in both cases.
     #[serde(default)]
     action: Action,
     /// If set, the scope only withholds its names, for this reason. Its `registry` and `action` are not trusted.

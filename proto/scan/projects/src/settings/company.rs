@@ -45,9 +45,9 @@ pub struct Company {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct GitTable {
-    /// The hosts, each with its port unless that is 443.
+    /// The self-hosted git hosts that Quorate may clone from. Include the port unless it is 443.
     pub hosts: Vec<String>,
-    /// The file with the token of each host.
+    /// The file with the token for each host. Only your own settings file may have this key, not a project's.
     pub tokens: BTreeMap<String, PathBuf>,
 }
 
@@ -55,11 +55,16 @@ pub struct GitTable {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Registries {
+    /// The npm registry. Default: the one that npm uses outside the project.
     npm: Option<RegistryUrl>,
+    /// The simple index for Python packages. Default: the one that your package client uses outside the project.
     pypi: Option<RegistryUrl>,
+    /// The sparse index for crates. Default: the one that cargo uses outside the project.
     cargo: Option<RegistryUrl>,
+    /// The Go module proxy. Default: the one that Go uses.
     #[serde(alias = "golang")]
     go: Option<RegistryUrl>,
+    /// The Maven repository. Default: the one that Maven uses outside the project.
     maven: Option<RegistryUrl>,
     /// Further proxies that lock files may name.
     mirrors: Vec<RegistryUrl>,

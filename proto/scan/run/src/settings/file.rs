@@ -18,14 +18,21 @@ use super::trust::TrustSettings;
 #[derive(Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub(crate) struct Settings {
+    /// How long new releases are held. If several cooldowns apply, a release waits until the last one has ended.
     cooldown: CooldownTable,
+    /// The cooldown for each risk signal: `"warn"` for none, `"weak"`, `"strong"` or a duration. No value shortens the hold of a trust
+    /// downgrade. Default: each signal's own strength.
     signals: SignalTable,
-    /// This and the next two tables are only validated and compared here. They take effect through `SourceOptions`.
+    // This and the next two tables are only validated and compared here. They take effect through `SourceOptions`.
+    /// Your private packages, with the registry that serves them. The first entry that matches a name applies.
     private: PrivateScopes,
+    /// Your own git hosts.
     git: GitTable,
+    /// The registries that serve public packages. List any private package that they also serve in `[[private]]`.
     registries: Registries,
+    /// The teams whose published rebuild attestations count. `quorate trust URL` adds one.
     pub(crate) trust: TrustSettings,
-    /// Patterns of `.gitignore` for the paths that are not scanned.
+    /// The paths that are not scanned, as `.gitignore` patterns relative to this file.
     exclude: Vec<String>,
     /// The path of the file, from the current directory.
     #[serde(skip)]

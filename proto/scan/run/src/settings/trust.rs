@@ -19,11 +19,11 @@ const PUBLISHERS_MAX: usize = 32;
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct Publisher {
-    /// The name that reports show.
+    /// The name in reports: 1 to 64 letters, digits, spaces, `-`, `_` or `.`.
     pub name: String,
-    /// The directory that has its attestations.
+    /// The directory with the publisher's attestations: `https`, or `http` on loopback, without credentials.
     pub url: FolderUrl,
-    /// Its public key.
+    /// The publisher's key.
     pub key: OperatorId,
     /// The publishers of one group count as one, for example because they share a CI service.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -38,7 +38,9 @@ pub struct TrustSettings(TrustTable);
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 struct TrustTable {
+    /// How many independent publishers must agree, at least 1. Default: `2`.
     threshold: Option<NonZeroUsize>,
+    /// Up to 32 publishers, each with a different name, URL and key.
     publisher: Vec<Publisher>,
 }
 
