@@ -1,6 +1,6 @@
 //! The coordinator's part in backups: it expects the continuous backup, raises an alarm if that lags, and keeps the access list current.
 //!
-//! `docs/spec/backup.md`. The writer's wait is in `store/backup.rs`, and the routes are in `serve/backup.rs`.
+//! `docs/spec/storage.md`. The writer's wait is in `store/backup.rs`, and the routes are in `serve/backup.rs`.
 
 pub(crate) mod access;
 pub(crate) mod leftovers;

@@ -1,6 +1,6 @@
 //! The HTTP server: the JSON API, the log's files, the dashboard and gRPC, all on one port.
 //!
-//! Decides routes, limits and headers. `docs/spec/http-api.md`.
+//! Decides routes, limits and headers. `docs/reference/routes.md`.
 //!
 //! [`site`] has the state that all handlers share. Every other module answers a group of routes.
 

@@ -1,6 +1,6 @@
 //! The store: the log as plain files, an index beside it, and evidence by digest.
 //!
-//! In scope: the commit rule, recovery, migrations, look-ups. `docs/spec/coordinator-storage.md`.
+//! In scope: the commit rule, recovery, migrations, look-ups. `docs/spec/storage.md`.
 //! Out of scope: whether an item is accepted (`ingest/door.rs`), the size of batches (`ingest.rs`), verdicts.
 //! Everything here blocks: async tasks call it through `spawn_blocking`.
 //!

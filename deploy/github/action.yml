@@ -16,7 +16,7 @@ inputs:
     description: Format of the report, which is written to `quorate-audit.FORMAT`. `sarif` is also uploaded to code scanning. Without this input, SARIF is only written
     default: ""
   arguments:
-    description: Lock files and options for `quorate scan`, or for `quorate audit` with a policy, such as `--no-build` or `--min-age 14d`. No spaces within one
+    description: Lock files and options for `quorate scan` (`--verdicts-only` with a policy), such as `--no-build`. No spaces within one
     default: ""
   actions:
     description: "`true` also checks the GitHub Actions that your workflows use"

@@ -1,6 +1,6 @@
 # Copy this file to .github/workflows/attest.yml, and fill in OWNER and COMMIT. Every day it rebuilds the public packages in your lock
 # files, and publishes the signed results on GitHub Pages. It replaces the repository's whole Pages site.
-# docs/publishers.md in Quorate explains the key, the environment and the variables.
+# docs/share-rebuilds.md in Quorate explains the key, the environment and the variables.
 name: Attest
 
 # Add no trigger that a pull request can cause.

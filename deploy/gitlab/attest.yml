@@ -1,13 +1,13 @@
 # A template: include this file, and add a pipeline schedule for the default branch. The schedule rebuilds the public packages in your
 # lock files, and publishes the signed results on GitLab Pages. It replaces the project's whole Pages site.
-# docs/publishers.md in Quorate explains the key and the runner.
+# docs/share-rebuilds.md in Quorate explains the key and the runner.
 spec:
   inputs:
     url:
       description: URL at which the results are served
       default: $CI_PAGES_URL
     arguments:
-      description: Lock files and options for `quorate-node attest build`. No spaces within one
+      description: Lock files and options for `quorate publish attest build`. No spaces within one
       default: ""
     wheel:
       description: URL of Quorate's wheel. Not needed if the image has `quorate-node`

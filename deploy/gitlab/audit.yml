@@ -15,7 +15,7 @@ spec:
       description: Format of the report, which is kept as `quorate-audit.FORMAT`. `junit` is also shown in merge requests
       default: junit
     arguments:
-      description: Lock files and options for `quorate scan`, or for `quorate audit` with a policy, such as `--no-build` or `--min-age 14d`. No spaces within one
+      description: Lock files and options for `quorate scan` (`--verdicts-only` with a policy), such as `--no-build`. No spaces within one
       default: ""
     wheel:
       description: Address of Quorate's wheel. Not needed with `binary` or `source`, or if the image has `quorate`
@@ -57,7 +57,7 @@ quorate-audit:
     QUORATE_AUDIT_SOURCE: $[[ inputs.source ]]
   script:
     - |
-      # Choose the command. A policy without its server must fail, so either input chooses an audit.
+      # Choose the command. A policy without its server must fail, so either input chooses `quorate scan --verdicts-only`.
       subcommand=scan
       if [ -n "$QUORATE_POLICY$QUORATE_SERVER" ]; then subcommand=audit; fi
       # GitLab also sets the variable of an input that was not given, and `quorate` rejects an empty file name.

@@ -1,7 +1,7 @@
 //! Detects jumps of the system clock, by comparing it with the monotonic clock.
 //!
 //! Deadlines are stored as wall-clock times, because they must outlast a restart. Their owner moves them by each [`Jump`], so that a
-//! pause keeps its length. `docs/spec/watching.md`, section 8.
+//! pause keeps its length.
 
 use std::time::{Duration, Instant, SystemTime};
 

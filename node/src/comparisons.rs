@@ -1,4 +1,4 @@
-//! The journal of the comparison attestations that this node has signed. SPEC comparisons: The node's journal.
+//! The journal of the comparison attestations that this node has signed. SPEC storage: Node.
 //!
 //! An attestation is stored here before it is published, and is removed only after the coordinator has confirmed that its log has it. The
 //! journal is a directory of numbered segments. Each has a version marker, and then one JSON record on each line.

@@ -1,7 +1,7 @@
 //! The version of a node's data folder, and the steps that bring an older folder to the newest version.
 //!
 //! The file `format` names the version, such as `quorate-node-data/1`. It covers every file without a version of its own,
-//! for example the mark of a feed. A folder without `format` has version 1. `docs/spec/feed.md`, section 3.
+//! for example the mark of a feed. A folder without `format` has version 1. `docs/spec/storage.md`, section "Versions".
 
 use std::fs;
 use std::path::{Path, PathBuf};

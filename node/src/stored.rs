@@ -1,7 +1,7 @@
 //! Versions of stored files: each is read before the rest of its file.
 //!
 //! A newer version is an error that names the file, and the file stays as it is. What to do about damage depends on the
-//! file, so it is the caller's decision. `docs/spec/feed.md`, section 3, lists the files and their versions.
+//! file, so it is the caller's decision. `docs/spec/storage.md`, section "Node", lists the files and their versions.
 
 use std::io;
 use std::path::{Path, PathBuf};

@@ -1,6 +1,6 @@
 //! The account of a release: where the members of a published file come from, and how it stands to earlier releases.
 //!
-//! It is part of a [result](crate::result::RebuildResult), and needs no build. Implements `docs/spec/account.md`.
+//! It is part of a [result](crate::result::RebuildResult), and needs no build. Implements `docs/spec/source-comparison.md`.
 
 use std::collections::BTreeMap;
 

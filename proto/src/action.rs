@@ -1,4 +1,4 @@
-//! Identifies GitHub Actions and their commits. Implements "Identity" in `docs/spec/actions.md`.
+//! Identifies GitHub Actions and their commits. Implements "Identity" in `docs/spec/action-comparison.md`.
 //!
 //! An action has no registry and no published file, so its artifact is derived from git:
 //!

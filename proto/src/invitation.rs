@@ -3,7 +3,7 @@
 //! The coordinator's owner hands on an [`Invitation`], which is one word. The new operator answers with a [`Join`], signed with its
 //! root key, so that nobody enrols a key of somebody else. The coordinator answers with [`Joined`].
 //!
-//! Out of scope: how long an invitation is valid, and who stands in the policy. `docs/spec/http-api.md`, section "Joining".
+//! Out of scope: how long an invitation is valid, and who stands in the policy. See `POST /api/v1/join` in `docs/reference/routes.md`.
 
 use std::fmt;
 use std::str::FromStr;

@@ -39,7 +39,7 @@ pub struct BuildDefinition {
 }
 
 impl BuildDefinition {
-    /// Whether it names everything that the build used. A node shortens a long one, and says so: `docs/spec/feed.md`.
+    /// Whether it names everything that the build used. A node shortens a long one, and says so.
     pub fn names_all(&self) -> bool {
         let shortened = self.internal_parameters.get("shortened");
         shortened.is_none_or(|note| note["dependenciesListed"] == note["dependenciesFound"])

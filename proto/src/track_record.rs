@@ -1,6 +1,6 @@
 //! The track record of a release: how it departs from the releases before it, and who has worked on it since.
 //!
-//! It is part of an [account](crate::account::Account). A departure accuses nobody. Implements `docs/spec/track-record.md`.
+//! It is part of an [account](crate::account::Account). A departure accuses nobody. Implements `docs/spec/risk-signals.md`.
 
 use std::cmp::Reverse;
 

@@ -1,4 +1,4 @@
-//! A Kubernetes webhook with the gate's rules: it pins the tags of pods to digests, and refuses images. SPEC images: Admission.
+//! A Kubernetes webhook with the gate's rules: it pins the tags of pods to digests, and refuses images. SPEC image-audits: Admission.
 //!
 //! `tags` finds digests, `audits` keeps what images contain, `rules` decides about that, and `review` speaks with the API server.
 //! `secrets` reads a pod's pull secrets, `keyring` finds the logins in them, and `pull` uses those.

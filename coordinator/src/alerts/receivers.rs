@@ -1,4 +1,4 @@
-//! Sends alerts to the receivers that the [`roster`] has. `docs/spec/alerts.md`, section "Receivers".
+//! Sends alerts to the receivers that the [`roster`] has. `docs/spec/alerts.md`, section "Destinations".
 //!
 //! Each receiver has a task and a durable [`place`] in the log. The place moves on only after the receiver has accepted an alert. So
 //! each alert arrives at least once and in order, whatever is killed when, and a receiver that is down holds up no other one.

@@ -1,7 +1,7 @@
 //! Keeps a restore from bringing back a removed receiver or a withdrawn invitation.
 //!
 //! The access list names what is in force, and is copied with the log. After a restore, whatever it does not name is out of force. So a
-//! missing or damaged list gives nobody access. `docs/spec/backup.md`, section "The access list".
+//! missing or damaged list gives nobody access. `docs/spec/storage.md`, section "The access list".
 
 use std::collections::BTreeSet;
 use std::time::SystemTime;

@@ -1,4 +1,4 @@
-//! The routes for copies of the log: the public access list, and those of the continuous backup. `docs/spec/backup.md`.
+//! The routes for copies of the log: the public access list, and those of the continuous backup. `docs/spec/storage.md`.
 //!
 //! The backup's routes need its token. They do not share the limit on reads with other clients, because the writer waits for them.
 

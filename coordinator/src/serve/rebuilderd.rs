@@ -1,7 +1,7 @@
 //! The read-only part of rebuilderd's interface that its clients use, over this coordinator's verdicts.
 //!
 //! `debian-repro-status`, `rebuildctl` and `repro-threshold` take a coordinator for one rebuilder. They know Debian packages by
-//! name, version and architecture. `docs/spec/http-api.md`, section "Clients of rebuilderd".
+//! name, version and architecture. See `GET /api/v0/pkgs/list` in `docs/reference/routes.md`.
 
 mod board;
 mod link;

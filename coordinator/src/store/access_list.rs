@@ -1,4 +1,4 @@
-//! The access list: fingerprints of the receivers and invitations that are in force. `docs/spec/backup.md`.
+//! The access list: fingerprints of the receivers and invitations that are in force. `docs/spec/storage.md`.
 //!
 //! It is kept twice: with the coordinator's state, and with the public files of the log. After a restore, the second copy is the newer one.
 

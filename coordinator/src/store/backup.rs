@@ -1,7 +1,7 @@
 //! Tracks the continuous backup of the log, and makes the writer wait for it.
 //!
 //! A log cannot continue from a copy that lacks a checkpoint which somebody has seen. So the backup gets each checkpoint first, and the
-//! writer publishes it once the backup has confirmed it. `docs/spec/backup.md`.
+//! writer publishes it once the backup has confirmed it. `docs/spec/storage.md`.
 
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};

@@ -1,4 +1,4 @@
-//! Looks up comparison attestations. `docs/spec/coordinator-storage.md`, section "Comparisons".
+//! Looks up comparison attestations. `docs/spec/storage.md`, section "Leaves".
 
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;

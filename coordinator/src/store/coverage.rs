@@ -2,7 +2,7 @@
 //!
 //! The coordinator reads no registry, so it knows only the releases that an operator has reported. One operator can therefore add to
 //! their number. It cannot add to the compared or rebuilt ones, and it cannot shorten a delay by more than a fast operator would.
-//! `docs/spec/http-api.md`, section "Coverage".
+//! See `GET /api/v1/coverage` in `docs/reference/routes.md`.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::{Arc, PoisonError};

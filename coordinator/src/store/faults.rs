@@ -1,5 +1,4 @@
 //! Files are lost or damaged. In the [`table`] of faults each durable write fails.
-//! `docs/spec/coordinator-storage.md`, section "Faults".
 #![expect(clippy::unwrap_used, reason = "tests")]
 
 #[path = "../../tests/coordinator/fixture.rs"]

@@ -13,7 +13,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use quorate_durable::{Access, Draft, Flush, found, parent, sync_dir};
 
-/// The names in a data folder. `docs/spec/coordinator-storage.md`, section "Files".
+/// The names in a data folder. `docs/spec/storage.md`, section "Coordinator".
 #[derive(Clone, Debug)]
 pub struct Paths {
     root: PathBuf,

@@ -1,7 +1,7 @@
 //! The kinds of log entries ("leaves"). A leaf is the exact bytes of an envelope or of an outside result, or [`POLICY_MAGIC`] and the
 //! exact bytes of a policy.
 //!
-//! `docs/spec/coordinator-storage.md`, section "Leaves".
+//! `docs/spec/storage.md`, section "Leaves".
 
 use std::collections::BTreeSet;
 

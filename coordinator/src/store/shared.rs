@@ -2,7 +2,7 @@
 //!
 //! Any number of front ends `follow` it, and the one with the `lease` sequences. The lease only saves work: what forbids a second
 //! history is the compare-and-swap in [`Shared::commit`], before which nothing is signed.
-//! `docs/spec/coordinator-storage.md`, section "Shared store".
+//! `docs/spec/storage.md`, section "Shared store".
 
 mod bucket;
 mod follow;

@@ -3,7 +3,7 @@
 //! Once a stage file has its final name, its leaves are the next ones of the log. Recovery commits them and accepts no others
 //! in their place: that is why one size never gets two roots.
 //!
-//! Format: `docs/spec/coordinator-storage.md`, section "Stage files".
+//! Format: `docs/spec/storage.md`, section "Stage files".
 
 use std::fs;
 use std::io::{self, Write};

@@ -3,7 +3,7 @@
 //! A batch is committed by a swap in the register, and only then signed and acknowledged. Its files go to the object store before or
 //! after the acknowledgement, as that store requires. After a failure the outcome of a batch is in doubt: [`Writer::recover`] finds it
 //! out from what is stored, as a start does.
-//! `docs/spec/coordinator-storage.md`, section "Commit rule".
+//! `docs/spec/log.md`, section 7.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};

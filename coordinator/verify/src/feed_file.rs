@@ -1,4 +1,4 @@
-//! Files with signed entries: the feeds of nodes, and the results of `quorate-node audit`. See `docs/spec/feed.md`, section 4.
+//! Files with signed entries: the feeds of nodes, and the results of `quorate-node audit`. SPEC storage: Journal files.
 
 use quorate_proto::format::{Format, FormatError};
 use quorate_proto::verified::FeedItem;

@@ -2,7 +2,7 @@
 //!
 //! Kept attestations are added to every later answer, and are verified and counted like the others. Only a signed retraction, a
 //! revocation or a later attestation removes one. A policy that ignores it does not, because commands with other policies share the
-//! directory. See "Findings of a network" in `docs/spec/cache.md`.
+//! directory. See "Client" in `docs/spec/storage.md`.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};

@@ -1,4 +1,4 @@
-//! The HTTP client for a coordinator. `docs/spec/http-api.md` describes the routes.
+//! The HTTP client for a coordinator. `docs/reference/routes.md` describes the routes.
 //!
 //! The coordinator is not trusted: answers are limited in size and time, redirects are not followed, and callers verify
 //! all content.

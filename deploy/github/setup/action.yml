@@ -1,4 +1,4 @@
-# A composite action: `uses: OWNER/REPOSITORY/deploy/github/setup@REF`. docs/ci.md has an example.
+# A composite action: `uses: OWNER/REPOSITORY/deploy/github/setup@REF`. docs/ci.md describes it.
 name: Set up Quorate
 description: Puts `quorate` and `quorate-node` on the PATH, and prepares the runner for builds in a sandbox
 

@@ -1,5 +1,5 @@
 //! The build sandbox: runs one untrusted command with a read-only system, no network and hard limits.
-//! Reports how the command ended and which forbidden things it tried (DESIGN §6).
+//! Reports how the command ended and which forbidden things it tried.
 //!
 //! In scope: namespaces and mounts (made by bubblewrap from our own argument list), the switch to an
 //! unprivileged build user, limits on memory, processes, output, files, disk and time, and the detection of

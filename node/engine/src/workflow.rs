@@ -1,7 +1,7 @@
 //! Reads the release workflow of a source tree (GitHub Actions) for hints on how the publisher builds.
 //!
 //! Runs nothing and knows no ecosystem's build. Strangers wrote the workflow, so a hint may only be used inside the sandbox.
-//! A file that is invalid or past a limit gives no hints. See `docs/spec/workflow.md`.
+//! A file that is invalid or past a limit gives no hints. See `docs/spec/build-types.md`, section "Release workflows".
 
 mod commit;
 mod jobs;

@@ -1,7 +1,7 @@
 //! Decides what a node compares and builds next, what it gives up, and when it stops reading its change feeds.
 //!
-//! This crate does no I/O and reads no clock, so the simulator runs the same [`Scheduler`] as a node. See "The scheduler" in
-//! `docs/spec/feed.md`.
+//! This crate does no I/O and reads no clock, so the simulator runs the same [`Scheduler`] as a node. See "Scheduling" in
+//! `docs/spec/network.md`.
 //!
 //! This crate is internal: see "Libraries" in `CONTRIBUTING.md`.
 #![cfg_attr(doc, doc(hidden))]

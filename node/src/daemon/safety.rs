@@ -1,7 +1,7 @@
 //! Decides whether signing is safe now. An own feed that was restored from an old backup would get a second history, and peers
 //! accept no entry from the future.
 //!
-//! Knows no clock, mesh or file: the node passes what it has seen. `docs/spec/feed.md`, section 5.
+//! Knows no clock, mesh or file: the node passes what it has seen. `docs/spec/feed.md`, section "Signing".
 
 use std::time::Duration;
 

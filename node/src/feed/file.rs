@@ -1,6 +1,6 @@
 //! Reads, extends and recovers the file of one feed. Checks the hash chain, not the signatures.
 //!
-//! `docs/spec/feed.md`, section 4.
+//! `docs/spec/storage.md`, section "Journal files".
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, Read as _, Seek as _, SeekFrom, Write as _};

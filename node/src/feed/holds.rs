@@ -2,7 +2,7 @@
 //!
 //! The file `holds/<task>.json` is durable before its commitment is signed, so that a restart does not lose the nonce.
 //! [`quorate_proto::hold`] decides when a result is revealed. This module gives it its files, and the entries of all feeds at
-//! a start. `docs/spec/commit-reveal.md`, `docs/spec/feed.md`.
+//! a start. `docs/spec/commit-reveal.md`, `docs/spec/storage.md`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;

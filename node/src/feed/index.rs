@@ -1,4 +1,4 @@
-//! The index of the artifacts that this node has signed a result for. `docs/spec/feed.md`, section 7.
+//! The index of the artifacts that this node has signed a result for.
 //!
 //! The index decides whether a new result adds anything to the own feed. When old entries are removed from that feed, two files beside it
 //! preserve what this decision still needs:

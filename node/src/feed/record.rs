@@ -1,4 +1,4 @@
-//! The layout of a feed file: `docs/spec/feed.md`, section 4.
+//! The layout of a feed file: `docs/spec/storage.md`, section "Journal files".
 //!
 //! After [`MAGIC`] come the records. A record has the length of its content, the CRC-32 of length and content, and the
 //! content, which is an encoded `FeedItem`. Both numbers have four bytes, little-endian.

@@ -1,4 +1,4 @@
-//! Tests the fault tables of `docs/spec/feed.md`, section 6, on files that are cut and damaged on purpose.
+//! Tests the handling of faults, on files that are cut and damaged on purpose.
 #![expect(clippy::unwrap_used, reason = "tests")]
 
 mod trimmed;

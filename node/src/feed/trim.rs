@@ -1,4 +1,4 @@
-//! Keeps the feeds and evidence of other nodes below a limit, by removing the oldest entries. `docs/spec/feed.md`, section 7.
+//! Keeps the feeds and evidence of other nodes below a limit, by removing the oldest entries. SPEC feed: Pruning.
 //!
 //! Proofs of equivocation and the last entry of every feed always stay. The own feed and its evidence have a limit of their own.
 

@@ -1,4 +1,4 @@
-//! Removes the oldest entries of the own feed, and their evidence. `docs/spec/feed.md`, section 7.
+//! Removes the oldest entries of the own feed, and their evidence. SPEC feed: Pruning.
 //!
 //! The caller proves that the transparency log has the entries and that the coordinator has their evidence. This module decides which
 //! entries are old enough, and removes them in an order that is safe to interrupt.

@@ -182,7 +182,6 @@ mod tests {
         assert_eq!(mode & 0o777, 0o700, "other users must not read the digests");
     }
 
-    /// `docs/spec/build-witness.md`, section "Files of a node".
     #[test]
     fn a_damaged_file_counts_as_missing() {
         let whole = encode(&left(5));

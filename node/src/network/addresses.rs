@@ -1,4 +1,4 @@
-//! Selects the addresses of the watch list that this node uses. SPEC network, "Addresses".
+//! Selects the addresses of the watch list that this node uses. SPEC network, "URLs".
 
 use std::path::Path;
 

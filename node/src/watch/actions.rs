@@ -1,7 +1,7 @@
 //! Watches the version tags of GitHub Actions, and queues a job for each new release and each moved tag.
 //!
 //! The inspector lists the tags, remembers their commits and decides what counts as a move. [`plan`] decides which jobs follow.
-//! SPEC actions: In a network.
+//! SPEC action-comparison: In a network.
 
 mod plan;
 mod state;

@@ -4,7 +4,7 @@
 //! on a file system that ignores case or accents. The check for collisions is coarse on purpose: a false alarm appears
 //! on both sides of a comparison, so it changes nothing.
 //! Members with the same place are added as harmless, because that depends on their contents: see [`Structure`](crate::Structure).
-//! SPEC normal-form: Names, Links.
+//! SPEC normal-form: Names and links.
 
 use std::borrow::Cow;
 use std::collections::{HashMap, HashSet};

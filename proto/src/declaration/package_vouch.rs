@@ -1,6 +1,6 @@
 //! Package vouches: a person has reviewed members of a package, or its new repository, and that holds for all of its releases.
 //!
-//! The tally decides whether they cover a release. Implements `docs/spec/declarations.md`, section "Package vouches".
+//! The tally decides whether they cover a release. Implements `docs/spec/declarations.md`, section "Package approvals".
 
 use serde::{Deserialize, Serialize};
 

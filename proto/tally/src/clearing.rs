@@ -1,6 +1,6 @@
 //! Clearing: holds the package vouches in force against the results about a file, and proposes the vouch that is missing.
 //!
-//! Implements `docs/spec/tally.md`, section "Package vouches".
+//! Implements `docs/spec/tally.md`, section "Package approvals".
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

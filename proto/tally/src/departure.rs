@@ -1,7 +1,7 @@
 //! Departures: what the [track records](quorate_proto::track_record) of results add to votes and verdicts.
 //!
 //! Operators agree by weight, not by kind. A verdict has the weight and a time, and its reader applies the age. Implements
-//! `docs/spec/tally.md`, section "Departures".
+//! `docs/spec/tally.md`, section "Risk signals".
 
 use std::borrow::Cow;
 use std::cmp::Reverse;

@@ -1,7 +1,7 @@
 //! Findings: what the [accounts](quorate_proto::account) of results add to votes and verdicts.
 //!
 //! Only the conclusion of an account is counted. Its other members are evidence, on which nodes need not agree. Implements
-//! `docs/spec/tally.md`, section "Accounts".
+//! `docs/spec/tally.md`, section "Source comparisons".
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};

@@ -2,7 +2,7 @@
 //!
 //! A single vote that could be a copy means nothing, because slow builders have such votes too. An operator with results of
 //! twenty tasks and no vote that is certainly its own may copy everything. It keeps its votes all the same. Implements
-//! `docs/spec/tally.md`, section "Records".
+//! `docs/spec/tally.md`, section "Marks".
 
 use quorate_proto::OperatorId;
 

@@ -1,6 +1,6 @@
 //! Reviews: lists what a person must vouch for to clear a result, in terms that stay the same from release to release.
 //!
-//! It does not know which vouches exist. Implements `docs/spec/tally.md`, section "Package vouches".
+//! It does not know which vouches exist. Implements `docs/spec/tally.md`, section "Package approvals".
 
 use std::collections::BTreeSet;
 

@@ -42,7 +42,7 @@ const SHOWN_MAX: usize = 20;
 
 /// The arguments of `import`.
 #[derive(Debug, clap::Args)]
-#[command(after_help = "The coordinator's policy must list the rebuilder under [[rebuilder]]: see docs/reference/policy.md.")]
+#[command(after_help = "The coordinator's policy must list the rebuilder under [[rebuilder]]: see docs/use-a-network.md.")]
 pub(crate) struct Args {
     #[command(subcommand)]
     from: Source,

@@ -57,7 +57,7 @@ pub(crate) struct Args {
     ignore_witnesses: bool,
 }
 
-/// The JSON answer, described in `docs/spec/cli.md`.
+/// The JSON answer, described in `docs/reference/json.md`.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 struct MirrorView {

@@ -52,7 +52,7 @@ pub(crate) struct Args {
     pub(crate) output: PathBuf,
 }
 
-/// The JSON answer, described in `docs/spec/cli.md`.
+/// The JSON answer, described in `docs/reference/json.md`.
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
 struct PackView<'a> {

@@ -1,4 +1,4 @@
-//! The client for a coordinator's backup routes, which serve each checkpoint before it is published. `docs/spec/backup.md`.
+//! The client for a coordinator's backup routes, which serve each checkpoint before it is published. `docs/spec/storage.md`.
 
 use std::path::Path;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! The JSON of verdicts. `docs/spec/cli.md` describes it, and [`SCHEMA_VERSION`] counts incompatible changes.
+//! The JSON of verdicts. `docs/reference/json.md` describes it, and [`SCHEMA_VERSION`] counts incompatible changes.
 
 use std::collections::{BTreeMap, BTreeSet};
 

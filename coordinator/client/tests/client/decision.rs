@@ -209,7 +209,7 @@ impl Stage {
         }
     }
 
-    /// Writes the folder of a node whose earlier audits have signed the results, as in `docs/spec/feed.md`.
+    /// Writes the folder of a node whose earlier audits have signed the results, as in `docs/spec/storage.md`.
     fn write_node_folder(&self) {
         let world = &self.network.world;
         let member = &world.members[0];

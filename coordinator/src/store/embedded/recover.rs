@@ -2,7 +2,7 @@
 //!
 //! Three sources decide, in this order: stage files say which leaves come next, the index says which are committed, and tiles
 //! and entry bundles hold everything before. What contradicts them stops the coordinator, because a guess could sign a second
-//! history. `docs/spec/coordinator-storage.md`, section "Recovery".
+//! history. `docs/spec/storage.md`, section "Recovery".
 
 use std::fs;
 use std::io;

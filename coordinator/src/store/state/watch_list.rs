@@ -2,7 +2,7 @@
 //!
 //! Nodes keep the list too, and hand it back when the coordinator shows another one. After a restore that brings back what the backup
 //! lacks. The record of changes tells such a list from an earlier one, and keeps what the owner has changed since the restore.
-//! `docs/spec/network.md`, section "After a restore".
+//! `docs/spec/network.md`, section "The watch list".
 
 use std::collections::BTreeSet;
 use std::sync::{Mutex, PoisonError};

@@ -1,4 +1,4 @@
-//! Finds what a build has asked git about a history that its checkout lacks. SPEC account: The control.
+//! Finds what a build has asked git about a history that its checkout lacks.
 
 use std::collections::BTreeSet;
 use std::io::Read as _;

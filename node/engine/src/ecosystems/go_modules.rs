@@ -1,5 +1,5 @@
 //! Go modules. A module is a selection of a commit's files, so `quorate-inspect` checks it completely and nothing is built.
-//! Implements `docs/spec/build-golang.md`.
+//! Implements `docs/spec/build-types.md`, section "Go modules".
 
 pub mod watch;
 

@@ -1,4 +1,4 @@
-//! Compiles the Go programs of an npm or Python package from the package's commit, for any target. SPEC build-go.
+//! Compiles the Go programs of an npm or Python package from the package's commit, for any target. SPEC build-types: Go programs.
 //!
 //! A program's own [`binary::BuildInfo`] is written by the uploader, so it only chooses among harmless settings. Linker flags
 //! come from the repository. No code of the repository runs, and a program counts only if all its bytes come out.

@@ -1,4 +1,4 @@
-//! Rebuilds the jars, source jars and POMs of a Maven repository. Implements `docs/spec/build-maven.md`.
+//! Rebuilds the jars, source jars and POMs of a Maven repository. Implements `docs/spec/build-types.md`, section "Maven".
 
 mod build;
 mod hints;

@@ -1,6 +1,6 @@
 //! Rebuilds npm packages: chooses node and the package manager, installs requirements, runs scripts and packs.
 //!
-//! See `docs/spec/build-npm.md`.
+//! See `docs/spec/build-types.md`, section "npm".
 
 mod action;
 pub(crate) mod bundle;

@@ -1,4 +1,4 @@
-//! Rebuilds a container image from its Containerfile with buildah, and compares files and configuration. SPEC build-oci.
+//! Rebuilds a container image from its Containerfile with buildah, and compares files and configuration. SPEC build-types.
 
 mod build;
 mod compare;

@@ -1,4 +1,4 @@
-//! Compares an archive that no package registry has with the files of its commit. SPEC provenance: Release files.
+//! Compares an archive that no package registry has with the files of its commit. SPEC build-types: Release files.
 
 use std::collections::BTreeSet;
 use std::io::{self, Read as _};

@@ -1,4 +1,4 @@
-//! Gives the engine its memory of earlier releases. SPEC account: Earlier releases.
+//! Gives the engine its memory of earlier releases. SPEC source-comparison: Earlier releases.
 
 use std::path::Path;
 

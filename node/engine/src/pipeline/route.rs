@@ -1,4 +1,4 @@
-//! Takes a release to its finding: asks the judge, and collects what it needs. SPEC account: The judge.
+//! Takes a release to its finding: asks the judge, and collects what it needs. SPEC source-comparison: Choosing the conclusion.
 //!
 //! Each kind of file has a route. A route only collects facts and evidence, and chooses no conclusion.
 

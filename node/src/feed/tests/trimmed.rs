@@ -1,4 +1,4 @@
-//! Tests the removal of old entries from the own feed: `docs/spec/feed.md`, section 7.
+//! Tests the removal of old entries from the own feed: SPEC feed: Pruning.
 
 use quorate_gossip::FeedStore as _;
 use quorate_proto::format::{Format, FormatError};

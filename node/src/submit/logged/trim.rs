@@ -1,4 +1,4 @@
-//! Keeps the own feed and its evidence near a limit, by removing entries that the transparency log has. `docs/spec/feed.md`, section 7.
+//! Keeps the own feed and its evidence near a limit, by removing entries that the transparency log has. SPEC feed: Pruning.
 //!
 //! Nothing that is stored counts as a proof, because the search for missing entries skips old ones, and a coordinator may have been
 //! restored or replaced since. So each entry gets a new inclusion proof before it is removed, and its evidence is submitted again.

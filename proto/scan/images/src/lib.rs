@@ -13,7 +13,7 @@
 //! | Which of the rest are the team's own, or of its base image? | [`declared`] |
 //! | Which images does a Kubernetes object run? | [`workload`] |
 //!
-//! Out of scope: verdicts, and how an image is built. Implements `docs/spec/images.md`.
+//! Out of scope: verdicts, and how an image is built. See `docs/images.md` and `docs/spec/image-audits.md`.
 //!
 //! This crate is internal: see "Libraries" in `CONTRIBUTING.md`.
 #![cfg_attr(doc, doc(hidden))]

@@ -1,4 +1,4 @@
-//! Lists of bad releases, as they are published. Implements `docs/spec/lists.md`.
+//! Lists of bad releases, as they are published. See `docs/reference/scan.md`, section "Lists of bad releases".
 //!
 //! Each line, row and record ends as an entry, as something known to name nothing, or in [`List::unread`].
 

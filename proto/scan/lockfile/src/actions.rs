@@ -1,4 +1,4 @@
-//! Reads what GitHub workflows and action manifests use and run. Implements `docs/spec/cli.md`, section "Workflows".
+//! Reads what GitHub workflows and action manifests use and run.
 //!
 //! Reading never fails. Whatever could hide a `uses:` becomes a [`Fault`], and the rest of the file is still read.
 

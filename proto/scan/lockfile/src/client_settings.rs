@@ -1,4 +1,4 @@
-//! Finds the settings of package clients that choose sources, patches or hooks. Implements `docs/spec/cli.md`, section "Changed files".
+//! Finds the settings of package clients that choose sources, patches or hooks.
 //!
 //! A scan cannot follow such a setting, so a change to one needs a review.
 //!

@@ -1,7 +1,7 @@
 //! Reads the dependencies that a manifest declares, and says whether a lock file covers them.
 //!
 //! Most clients replace an entry of the lock file that the manifest no longer allows, so a change to the manifest alone can install a
-//! release that no scan has seen. Implements `docs/spec/cli.md`, section "Changed files".
+//! release that no scan has seen. See `docs/reference/scan.md`, section "What counts as a change".
 //!
 //! Poetry's own ranges are not compared, because Poetry refuses an outdated lock file. Dynamic dependencies are compared only if setuptools
 //! reads them from a file. For the others, a change to their settings is reported, but a change to their code is not.

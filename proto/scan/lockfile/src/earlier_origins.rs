@@ -1,6 +1,6 @@
 //! Finds the changes that let an installer take other bytes than the registry's: a new host, a removed hash, and an added file.
 //!
-//! SPEC cli: What a change may not weaken.
+//! See `docs/reference/scan.md`, section "What counts as a change".
 
 use std::collections::{BTreeSet, HashMap};
 

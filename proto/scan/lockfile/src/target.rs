@@ -1,4 +1,4 @@
-//! Chooses the files of a package that a machine installs, as pip, uv and npm do. Implements `docs/spec/cli.md`, section "The target".
+//! Chooses the files of a package that a machine installs, as pip, uv and npm do. See `docs/reference/scan.md`, section "Platforms".
 //!
 //! A file that might be installed counts as installed.
 

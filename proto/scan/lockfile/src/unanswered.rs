@@ -1,4 +1,4 @@
-//! Finds the dependencies of locked packages that their lock file does not answer. Implements `docs/spec/cli.md`, section "Changed files".
+//! Finds the dependencies of locked packages that their lock file does not answer.
 //!
 //! Unless the installation is frozen, npm, pnpm, Yarn, Bun and cargo complete such a file with the newest matching release.
 

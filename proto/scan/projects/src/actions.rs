@@ -1,5 +1,4 @@
 //! Recognizes workflows and action manifests, and follows them to the local actions and workflows that they use.
-//! Implements `docs/spec/cli.md`, section "Workflows".
 
 use std::collections::{BTreeSet, VecDeque};
 use std::ffi::OsStr;

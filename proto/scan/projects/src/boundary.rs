@@ -1,7 +1,7 @@
 //! Decides which files a project may lead to, through includes, workspace members, patches, local actions and symbolic links.
 //!
 //! A pull request chooses these paths, and its author reads the report. So a file outside of the project is never opened, because it may
-//! hold a secret. Implements `docs/spec/cli.md`, section "Files outside of the project".
+//! hold a secret. See `docs/reference/scan.md`, section "Choose what to scan".
 
 use std::io;
 use std::path::{Path, PathBuf};

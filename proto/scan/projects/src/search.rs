@@ -1,4 +1,4 @@
-//! Searches folders for dependency files. Implements `docs/spec/cli.md`, section "Files and folders".
+//! Searches folders for dependency files. See `docs/reference/scan.md`, section "Choose what to scan".
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};

@@ -1,5 +1,5 @@
 //! Finds the changes that can decide what is installed although no lock file shows them: in the settings of package clients, in
-//! manifests, and in the dependencies that a lock file leaves open. Implements `docs/spec/cli.md`, section "Changed files".
+//! manifests, and in the dependencies that a lock file leaves open.
 
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};

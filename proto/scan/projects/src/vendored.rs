@@ -1,6 +1,6 @@
 //! Finds the copies of packages that a project has beside its dependency files: vendored directories, archives and programs.
 //!
-//! Only `--against` looks at them. Implements `docs/spec/lists.md`, section "Projects".
+//! Only `--against` looks at them.
 
 use std::collections::BTreeSet;
 use std::io::Read as _;

@@ -1,6 +1,6 @@
 //! Asks the batch API of OSV, the Open Source Vulnerabilities database, for malware records.
 //!
-//! Answers are never cached, because a record often appears hours after a release. SPEC cli: Malware records.
+//! Answers are never cached, because a record often appears hours after a release. See "Known malware" in `docs/reference/scan.md`.
 
 mod record;
 #[cfg(test)]

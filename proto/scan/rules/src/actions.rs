@@ -1,4 +1,4 @@
-//! The rules for GitHub Actions, which have a commit but no published file. They are specified in `docs/spec/actions.md`.
+//! The rules for GitHub Actions, which have a commit but no published file. They are specified in `docs/spec/action-comparison.md`.
 //!
 //! - [`tags`] finds the version tags that have moved, and the version under which a commit is checked.
 //! - [`comment`] checks the version comment beside a pinned commit.

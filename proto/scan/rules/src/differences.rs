@@ -4,7 +4,7 @@
 //! node rebuilds the previous release in the same way, and differences that appear there too are attributed to the node's build.
 //!
 //! Text files are compared in *pieces*, which are lines or statements. A published piece is *foreign* if it has a word that occurs neither
-//! in the rebuilt file nor in all previous releases. SPEC account: The control.
+//! in the rebuilt file nor in all previous releases. SPEC source-comparison: Control builds.
 
 mod machine_code;
 mod noise;

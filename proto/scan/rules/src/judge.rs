@@ -13,7 +13,7 @@
 //! "New code" is [`Code::New`]: code that no source explains, and that the package's build is unlikely to have generated. The module
 //! [`origins`](crate::origins) decides that for each file, and the judge sees only the summary.
 //!
-//! This is the only module that chooses a [`Conclusion`]. It implements the tables in the section "The judge" of `docs/spec/account.md`,
+//! This is the only module that chooses a [`Conclusion`]. It implements "Choosing the conclusion" in `docs/spec/source-comparison.md`,
 //! and its tests read the tables from that file.
 
 pub mod case;

@@ -8,7 +8,7 @@
 //!   downgrade* holds it at any age, until a reviewer approves it or a commit that explains it is pushed.
 //!
 //! This crate does no I/O and reads no clock, so every machine gets the same answer from the same facts. `quorate-inspect` collects those
-//! facts. The rules are specified in `docs/spec/account.md` and `docs/spec/track-record.md`.
+//! facts. The rules are specified in `docs/spec/source-comparison.md` and `docs/spec/risk-signals.md`.
 //!
 //! A release passes through the modules in this order:
 //!

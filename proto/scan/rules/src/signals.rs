@@ -8,7 +8,7 @@
 //!   that a stolen registry token is enough to make, such as a new install script that the commit lacks.
 //!
 //! [`detect`] and [`proofs`] return all risk signals, for every ecosystem. The judge asks for the signals only if it has no
-//! finding against the release. Signed results call a signal a "departure". The rules are specified in `docs/spec/track-record.md`.
+//! finding against the release. Signed results call a signal a "departure". The rules are specified in `docs/spec/risk-signals.md`.
 
 pub mod action;
 pub mod commits;

@@ -2,7 +2,7 @@
 //!
 //! A text pattern may raise a doubt, but only a parsed fact may excuse a file. Every function here therefore gives the cautious answer for
 //! a file that *does not parse*. That includes a file that is too large or too deeply nested, and one that an interpreter could read
-//! differently than the parser does. SPEC account: Parsed facts.
+//! differently than the parser does. SPEC source-comparison: File origins.
 
 mod bundles;
 mod javascript;

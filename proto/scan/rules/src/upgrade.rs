@@ -8,7 +8,7 @@
 //! - *Unexplained*: the file is a reason why the release is flagged, or is a trust downgrade.
 //!
 //! [`checks`] finds the status of each file, and [`changes`] compares the files with those of an earlier release. The rules are specified
-//! in `docs/spec/upgrade.md`.
+//! in `docs/spec/source-comparison.md`, section "Checked and unchecked code".
 
 pub mod changes;
 pub mod checks;

@@ -2,7 +2,7 @@
 //!
 //! The number of peers, of untried peers from one sender, and of penalties is limited. If the book is lost, the mesh finds
 //! its peers again. Times are in seconds since the Unix epoch, because the book outlives the process. `docs/spec/mesh.md`,
-//! sections 5 and 6.
+//! sections "Discovery" and "Bans".
 
 mod file;
 

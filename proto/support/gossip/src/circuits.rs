@@ -1,6 +1,6 @@
 //! Chooses relays for a peer that others cannot dial. The peer reserves a circuit at a relay, and is reached through it.
 //!
-//! A pure state machine: takes events of the swarm, and returns addresses to listen on. `docs/spec/mesh.md`, section 7.
+//! A pure state machine: takes events of the swarm, and returns addresses to listen on. `docs/spec/mesh.md`, section "NAT traversal".
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -2,7 +2,7 @@
 //!
 //! A banned peer can return with a new peer id at no cost, but not easily from a new address. Relayed connections are not
 //! limited, because they show only the address of the relay. Outgoing connections are not limited here either.
-//! `docs/spec/mesh.md`, section 6.
+//! `docs/spec/mesh.md`, section "Bans".
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;

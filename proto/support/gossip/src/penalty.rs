@@ -5,7 +5,7 @@
 //! - Reaching that number doubles it, so a ban lasts at least one half-life. An upper limit of points keeps it below
 //!   [`BAN_S_MAX`].
 //!
-//! `docs/spec/mesh.md`, section 6.
+//! `docs/spec/mesh.md`, section "Bans".
 
 /// Half-life of points, in seconds.
 pub const HALF_LIFE_S: u64 = 600;

@@ -1,7 +1,7 @@
 //! Signed address records: a peer's own addresses, signed by its key, so that other peers can pass them on unchanged.
 //!
 //! The format is that of libp2p's peer records (RFC 0002 and 0003). [`Record::verify`] checks size, form, signature and
-//! addresses of every received record. `docs/spec/mesh.md`, section 5.
+//! addresses of every received record. `docs/spec/mesh.md`, section "Discovery".
 
 use std::net::{Ipv4Addr, Ipv6Addr};
 

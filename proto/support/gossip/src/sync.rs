@@ -6,7 +6,7 @@
 //! Each peer has at most one request at a time. The next request is computed from the state instead of a queue, so memory
 //! does not grow. A peer that sends wrong answers is asked less and less often.
 //!
-//! `docs/spec/mesh.md`, section "Feed sync".
+//! `docs/spec/mesh.md`, section "Sync".
 
 mod held;
 mod peer;

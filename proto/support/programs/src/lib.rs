@@ -12,7 +12,7 @@
 //! | [`credential_helper`] | all variables |
 //! | [`in_current_directory`] | all variables and, as the only exception, the working directory |
 //!
-//! Clippy forbids every other way to start a program in the scanner, the client and the node. Implements `docs/spec/cli.md`, section "Other programs".
+//! Clippy forbids every other way to start a program in the scanner, the client and the node.
 //!
 //! This crate is internal: see "Libraries" in `CONTRIBUTING.md`.
 #![cfg_attr(doc, doc(hidden))]

@@ -1,4 +1,4 @@
-//! Prints a comparison as JSON. `docs/spec/cli.md` describes it.
+//! Prints a comparison as JSON. `docs/reference/json.md` describes it.
 
 use quorate_normalize::{Detail, SideForm};
 use quorate_proto::comparison::{Anomaly, Difference, Level, PassUse};

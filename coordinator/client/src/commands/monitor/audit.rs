@@ -1,7 +1,7 @@
 //! Reads a log from its first entry, rebuilds its tree, and checks that each verdict follows from the results before
 //! it.
 //!
-//! `docs/spec/coordinator-storage.md`, section "Leaves", says which entries belong to a slot and which prove an
+//! `docs/spec/storage.md`, section "Leaves", says which entries are tallied and which prove an
 //! equivocation. Only the order of entries is taken from the log; the rest is verified.
 
 use std::collections::btree_map::Entry;

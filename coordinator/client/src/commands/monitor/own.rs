@@ -1,6 +1,6 @@
 //! `monitor --own`: checks that the log has every result of the operator's own node, and no other in its name.
 //!
-//! A feed file (`docs/spec/feed.md`, section 4) lists what the node signed. With the node's key alone only gaps can be
+//! A feed file (`docs/spec/storage.md`, section "Journal files") lists what the node signed. With the node's key alone only gaps can be
 //! found. A missing entry may still be on its way to the log. An entry that the feed does not have is serious: somebody
 //! else uses the node's key, or the feed file is an old copy.
 
@@ -23,7 +23,7 @@ use crate::input::target::OwnResults;
 /// Greatest number of missing entries listed. All of them are counted.
 const NAMED_MAX: usize = 20;
 
-/// A node's results compared with the log. `docs/spec/cli.md` describes the JSON.
+/// A node's results compared with the log. `docs/reference/json.md` describes the JSON.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct OwnReport {

@@ -23,7 +23,7 @@ const MARKS_SHOWN: usize = 20;
 /// Greatest number of overdue verdicts listed. All of them are counted.
 const DUE_LISTED_MAX: usize = 20;
 
-/// The report of one pass. `docs/spec/cli.md` describes the JSON.
+/// The report of one pass. `docs/reference/json.md` describes the JSON.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct PassView {

@@ -36,7 +36,7 @@ const HEAD: &str = "\
 
 /// What a user may want next.
 const TAIL: &str = "
-# More rules, each switched on by removing its `# `. All keys: docs/spec/tally.md.
+# More rules, each switched on by removing its `# `. All keys: docs/reference/settings.md.
 #
 # [states]                    # releases that too few operators have rebuilt so far pass with a warning
 # pending = \"warn\"

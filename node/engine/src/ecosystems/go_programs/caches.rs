@@ -1,4 +1,4 @@
-//! Passes Go's build cache from one file of a release to the next. SPEC build-go: Shared work.
+//! Passes Go's build cache from one file of a release to the next.
 //!
 //! No code of the repository runs in these builds, and Go finds an entry only by the digest of all its inputs.
 

@@ -1,4 +1,4 @@
-//! Rebuilds the generated files of a GitHub Action with the npm builder. See `docs/spec/build-action.md`.
+//! Rebuilds the generated files of a GitHub Action with the npm builder. See `docs/spec/build-types.md`, section "GitHub Actions".
 
 mod bun;
 pub(crate) mod outputs;

@@ -1,4 +1,4 @@
-//! Fetches and builds for one attempt, with as much as it may take over from earlier builds. SPEC build-npm: Shared work.
+//! Fetches and builds for one attempt, with as much as it may take over from earlier builds.
 
 use std::io;
 use std::sync::Mutex;

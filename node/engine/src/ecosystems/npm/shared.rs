@@ -1,4 +1,4 @@
-//! Carries an installation from one build to the next. SPEC build-npm: Shared work.
+//! Carries an installation from one build to the next.
 //!
 //! The next attempt for a package gets the installed files as they were. Another package of the workspace also gets the files of a
 //! build whose scripts it would run first itself, so it starts from the tree that it would have alone. Those files are copied before

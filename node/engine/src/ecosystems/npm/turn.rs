@@ -1,4 +1,4 @@
-//! Decides how much work an attempt does, and remembers what the attempts for one source have shown. SPEC build-npm: Attempts.
+//! Decides how much work an attempt does, and remembers what the attempts for one source have shown. SPEC build-types: npm.
 //!
 //! The first attempt may take shortcuts. It then counts only if it makes the published files, and is otherwise made again without them.
 

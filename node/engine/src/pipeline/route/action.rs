@@ -1,4 +1,4 @@
-//! The route of a GitHub Action, whose committed bundle is compared with a rebuild. See `docs/spec/build-action.md`.
+//! The route of a GitHub Action, whose committed bundle is compared with a rebuild. SPEC build-types: GitHub Actions.
 
 mod comparison;
 mod control;

@@ -1,4 +1,4 @@
-//! The route of a release file or image, which has no package registry to name its source. SPEC provenance: Sources.
+//! The route of a release file or image, which has no package registry to name its source. SPEC build-types.
 
 mod commit;
 mod file;

@@ -1,4 +1,4 @@
-//! Says how much of a package's history an inspection reads. SPEC track-record: Settled releases.
+//! Says how much of a package's history an inspection reads. SPEC risk-signals: Settled releases.
 //!
 //! A release is *settled* once it is older than every cooldown. A risk signal that only starts a cooldown then changes nothing, so only
 //! the facts that can lead to a trust downgrade are worth fetching.

@@ -4,7 +4,7 @@
 //! the first releases. The code calls these releases *founders*. The URL that a new release names is not trusted by itself, because an
 //! attacker who can upload a release can name any repository.
 //!
-//! SPEC account: Earlier releases.
+//! SPEC source-comparison: Earlier releases.
 
 mod earlier;
 mod moves;

@@ -1,4 +1,4 @@
-//! Reads the changes in a repository between the commits of two releases. SPEC track-record: Members.
+//! Reads the changes in a repository between the commits of two releases. SPEC risk-signals: Trust downgrades.
 
 use std::collections::HashMap;
 

@@ -2,7 +2,7 @@
 //!
 //! The engine also searches these repositories for a release's commit, but does not trust them as it trusts the repository that earlier
 //! releases came from. If the commit is found in one of them, the attestation says `new-repository`, and each verifier's policy decides
-//! whether to accept that. SPEC account: Earlier releases.
+//! whether to accept that. SPEC source-comparison: Earlier releases.
 
 use std::sync::{Arc, PoisonError, RwLock};
 

@@ -1,6 +1,6 @@
 //! Determines how the commit of a release relates to the commits of previous releases.
 //!
-//! Implements the repository checks of `docs/spec/track-record.md`. This module, [`branch`] and [`people`] query git. The pure
+//! Implements the repository checks of `docs/spec/risk-signals.md`. This module, [`branch`] and [`people`] query git. The pure
 //! rules in [`quorate_rules::signals`] turn the answers into risk signals, and [`quorate_rules::git::backport`] compares changes. In the
 //! common case, where a release is on the default branch and descends from the previous release, most queries are skipped.
 

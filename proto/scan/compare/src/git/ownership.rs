@@ -1,4 +1,4 @@
-//! Decides which package of a repository a tag belongs to. Does no I/O. SPEC account: Tags.
+//! Decides which package of a repository a tag belongs to. Does no I/O. SPEC source-comparison: The commit.
 //!
 //! A tag belongs to the package that its prefix describes best. This matters because the uploader chooses the version: with only a
 //! registry token, an attacker could publish the version of a sibling's tag, and so pass off an old commit as a tagged release.

@@ -1,4 +1,4 @@
-//! Inspects a GitHub Action, which has no published file: its release is a commit. Implements `docs/spec/actions.md`.
+//! Inspects a GitHub Action, which has no published file: its release is a commit. Implements `docs/spec/action-comparison.md`.
 //!
 //! - [`repository`] lists the branches and tags, and compares the tags with those that this machine remembers.
 //! - [`resolve`] finds the commit and the version that a reference means.

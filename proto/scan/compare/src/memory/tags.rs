@@ -1,4 +1,4 @@
-//! Stores the version tags of each action's repository, so that a tag that moves can be noticed. SPEC cache: Remembered tags.
+//! Stores the version tags of each action's repository, so that a tag that moves can be noticed. SPEC storage: Node.
 
 use std::io;
 

@@ -1,4 +1,4 @@
-//! Compares Go modules with their source repositories, as specified in `docs/spec/build-golang.md`.
+//! Compares Go modules with their source repositories, as specified in `docs/spec/build-types.md`, section "Go modules".
 //!
 //! A module's zip is only a selection of a commit's files, so nothing is built and no code runs.
 

@@ -1,4 +1,4 @@
-//! Reads Maven repositories. The rules are specified in `docs/spec/build-maven.md`.
+//! Reads Maven repositories. The rules are specified in `docs/spec/build-types.md`, section "Maven".
 
 mod history;
 pub mod jar;

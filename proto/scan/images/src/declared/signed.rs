@@ -1,4 +1,4 @@
-//! A signed audit: a person states which parts of an image the team's declarations account for. SPEC images: Signed audits.
+//! A signed audit: a person states which parts of an image the team's declarations account for. SPEC image-audits: Signed audits.
 //!
 //! In scope: the statement, and the signature of the key that it names. Each policy decides whether that key counts.
 

@@ -1,4 +1,4 @@
-//! Finds the credentials for an image in the files of Docker and Podman. Implements `docs/spec/images.md`, section "Credentials".
+//! Finds the credentials for an image in the files of Docker and Podman.
 
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};

@@ -1,4 +1,4 @@
-//! Decides whether a list names an action that a workflow uses. Pure. Implements "Actions" in `docs/spec/lists.md`.
+//! Decides whether a list names an action that a workflow uses. Pure.
 
 use quorate_lockfile::Entry;
 use quorate_lockfile::actions::ActionUse;

@@ -1,4 +1,4 @@
-//! Reports what could hide a listed package in a project. Implements `docs/spec/lists.md`, section "Projects".
+//! Reports what could hide a listed package in a project.
 
 use std::fs::File;
 use std::path::Path;

@@ -1,6 +1,6 @@
 //! The names that a project declares private in the `[[private]]` tables of `quorate.toml`, and the registry that each belongs to.
 //!
-//! SPEC cli: Private packages.
+//! See `docs/company.md`, section "Private packages".
 
 use percent_encoding::percent_decode_str;
 use quorate_proto::{PackageType, Purl};

@@ -1,4 +1,4 @@
-//! Reads GitHub Actions as people type them. Implements "Naming an action" in `docs/spec/actions.md`.
+//! Reads GitHub Actions as people type them.
 
 use quorate_proto::PackageType;
 use quorate_proto::action::{ActionName, ActionRef};

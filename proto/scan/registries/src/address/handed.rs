@@ -1,4 +1,4 @@
-//! Decides which addresses of a network's watch list a node may ask. SPEC network, "Addresses".
+//! Decides which addresses of a network's watch list a node may ask. SPEC network, "URLs".
 //!
 //! The list must not lead a node to the services of its own machine or company. Few of those have a name with a valid certificate.
 

@@ -7,7 +7,7 @@
 //!   once, until [`reopen_hosts`] is called.
 //! - A node has a queue that retries jobs. A refusal starts a backoff, and a job fails instead of waiting long for the backoff to end.
 //!
-//! See "Pauses" and "Rate limits and outages" in `docs/reference/git-hosts.md`.
+//! See "Rate limits and outages" in `docs/reference/git-hosts.md`.
 
 mod backoff;
 mod health;

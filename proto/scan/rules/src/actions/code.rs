@@ -1,4 +1,4 @@
-//! Finds the files that an action runs, and says which of them nobody can check by reading the commit. SPEC actions: Files that run.
+//! Finds the files that an action runs, and says which of them nobody can check by reading the commit. SPEC action-comparison.
 //!
 //! The names in the commit's tree decide as much as possible, so that a bundle need not be downloaded. [`ActionCode::of`] asks for the
 //! contents that it needs, and the caller fetches them and asks again.

@@ -1,4 +1,4 @@
-//! Checks the version comment beside a pinned commit, as in `uses: owner/name@COMMIT # v1.2.3`. SPEC actions: References.
+//! Checks the version comment beside a pinned commit, as in `uses: owner/name@COMMIT # v1.2.3`. SPEC action-comparison: References.
 
 use quorate_proto::action::{CommitId, VersionTag};
 

@@ -1,4 +1,4 @@
-//! Compares the version tags of a repository with those that were seen before. SPEC actions: Tags.
+//! Compares the version tags of a repository with those that were seen before. SPEC action-comparison: Tags.
 
 #[cfg(test)]
 pub(super) mod tests;

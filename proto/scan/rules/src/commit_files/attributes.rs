@@ -1,7 +1,7 @@
 //! Recognises published files that git has rewritten on checkout or export, as `.gitattributes` asks. Does no I/O.
 //!
 //! Git itself applies `ident`, `working-tree-encoding` and `eol`, because their results depend only on the commit. The result of
-//! `export-subst` also depends on the exporter's clone, so [`export_subst`] checks it. SPEC account: Git attributes.
+//! `export-subst` also depends on the exporter's clone, so [`export_subst`] checks it.
 
 use memchr::memmem;
 

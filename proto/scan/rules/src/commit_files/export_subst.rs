@@ -2,7 +2,6 @@
 //!
 //! Most placeholders in `$Format:…$` follow from the commit, and must match exactly. `%d`, `%D` and `%(describe)` name refs of the
 //! exporter's clone, which nobody else can see. The uploader can therefore choose that text, and it must not be able to act as code.
-//! SPEC account: Git attributes.
 
 #[cfg(test)]
 mod tests;

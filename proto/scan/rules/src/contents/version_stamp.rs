@@ -4,7 +4,7 @@
 //! evidently represents a version.
 //!
 //! These text patterns work in any language, but they only keep a file from being flagged. The file counts as checked only if
-//! [`differs_only_in_version`](crate::syntax::differs_only_in_version) confirms the stamp. SPEC account: Members.
+//! [`differs_only_in_version`](crate::syntax::differs_only_in_version) confirms the stamp. SPEC source-comparison: File origins.
 
 /// The characters that delimit string literals.
 const QUOTES: [char; 3] = ['"', '\'', '`'];

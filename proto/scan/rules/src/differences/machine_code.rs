@@ -1,6 +1,6 @@
 //! Tolerates machine code that differs from its rebuild, because any small difference in the build environment changes machine code.
 //!
-//! SPEC account: Machine code from a build image.
+//! SPEC source-comparison: Control builds.
 
 use quorate_proto::comparison::{Difference, DifferenceClass};
 use quorate_proto::result::Outcome;

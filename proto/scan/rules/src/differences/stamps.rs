@@ -1,4 +1,4 @@
-//! Recognises the time and the commit ID that a build writes into its output. SPEC track-record: A second build.
+//! Recognises the time and the commit ID that a build writes into its output.
 
 use super::DifferenceWeight;
 use crate::git::abbreviates;

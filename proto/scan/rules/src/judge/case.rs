@@ -1,6 +1,6 @@
 //! The facts about one release that the [judge](crate::judge) decides on. Does no I/O and draws no conclusion.
 //!
-//! SPEC account: The facts.
+//! SPEC source-comparison: The facts.
 
 use quorate_proto::account::{Change, Effect};
 use quorate_proto::comparison::{Difference, DifferenceClass, Executable};

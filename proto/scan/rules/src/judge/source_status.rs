@@ -1,4 +1,4 @@
-//! Describes how a release relates to its repository and its previous release. SPEC account: The commit.
+//! Describes how a release relates to its repository and its previous release. SPEC source-comparison: The commit.
 
 use serde::{Deserialize, Serialize};
 

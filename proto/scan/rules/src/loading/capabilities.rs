@@ -1,4 +1,4 @@
-//! Finds the capabilities of a package's code, without the files that nothing loads. SPEC track-record: Capabilities.
+//! Finds the capabilities of a package's code, without the files that nothing loads.
 //!
 //! Users can import any module of a package, so every module counts, with one exception. An *auxiliary* file, such as a test, a benchmark
 //! or a maintainer's script, counts only if an entry point, an install script or another module can reach it.

@@ -1,4 +1,4 @@
-//! Finds the files of a package that cannot run. Does no I/O. SPEC account: Files that cannot run.
+//! Finds the files of a package that cannot run. Does no I/O.
 
 #[cfg(test)]
 mod tests;

@@ -1,4 +1,4 @@
-//! Finds the files that run when a package is installed or when Python starts. SPEC track-record: Files that run at installation.
+//! Finds the files that run when a package is installed or when Python starts.
 //!
 //! The search follows the imports and the paths in each file. It only raises a doubt: a file that it misses is still unchecked code.
 

@@ -1,4 +1,4 @@
-//! Decides whether one file of a package can load another. Does no I/O. SPEC track-record: References.
+//! Decides whether one file of a package can load another. Does no I/O.
 //!
 //! Any mention of a file counts as a reference, unless a parser shows that the mention cannot load it: for example, because it is in a
 //! comment or is the name of a variable.

@@ -1,6 +1,4 @@
 //! Finds stray files: files that no commit contains, but that nothing in the package refers to or loads. Does no I/O.
-//!
-//! SPEC track-record: Stray members.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,4 @@
-//! Recognises the files in which a build states the release's version. SPEC account: Parsed facts.
+//! Recognises the files in which a build states the release's version. SPEC source-comparison: File origins.
 
 use super::Evidence;
 use crate::contents::file_kinds::is_named_for_the_version;

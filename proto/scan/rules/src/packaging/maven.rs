@@ -181,7 +181,7 @@ fn is_open(own: &str, name: &str) -> bool {
 
 /// Returns how severely a jar differs from its rebuild, if the use of another compiler or JDK can explain every difference.
 ///
-/// Returns `None` if any difference may be new code. SPEC build-maven: Differences of the compiler.
+/// Returns `None` if any difference may be new code. SPEC build-types: Maven.
 pub fn weight_of_other_tools(published: &Contents, rebuilt: &Contents, assists: &[Assist]) -> Option<DifferenceWeight> {
     let made: HashMap<_, _> = rebuilt.members.iter().map(|member| (&*member.path, member)).collect();
     let is_other_jdk = assists.iter().any(|assist| assist.name == OTHER_JDK);

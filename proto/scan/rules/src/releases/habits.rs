@@ -1,4 +1,4 @@
-//! Collects the properties of a published package that can be read without its commit. Does no I/O. SPEC track-record: The upload.
+//! Collects the properties of a published package that can be read without its commit. Does no I/O.
 
 use std::collections::BTreeSet;
 

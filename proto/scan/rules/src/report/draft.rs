@@ -1,6 +1,6 @@
 //! Combines the collected evidence and the judge's conclusion into an `Account`, the signed result of a source comparison. Does no I/O.
 //!
-//! SPEC account: Format.
+//! SPEC source-comparison: Format.
 
 use std::collections::BTreeMap;
 

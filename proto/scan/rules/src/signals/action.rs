@@ -1,4 +1,4 @@
-//! Finds the risk signals of a GitHub Action. SPEC actions: Risk signals.
+//! Finds the risk signals of a GitHub Action. SPEC action-comparison: Risk signals.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! Finds the risk signals of a Go module. The rules are specified in `docs/spec/build-golang.md`.
+//! Finds the risk signals of a Go module. The rules are specified in `docs/spec/risk-signals.md`, section "Go modules".
 //!
 //! Nobody uploads a Go module: the proxy copies it from a tag. So most signals are about the repository, not about the files.
 

@@ -1,4 +1,4 @@
-//! Finds code that whitespace has pushed off the screen, where the reviewer of a commit does not see it. SPEC track-record: Hidden code.
+//! Finds code that whitespace has pushed off the screen, where the reviewer of a commit does not see it.
 
 use quorate_proto::track_record::{Departure, DepartureKind, Weight};
 

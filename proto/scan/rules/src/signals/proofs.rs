@@ -1,7 +1,7 @@
 //! Finds the trust downgrades for a missing proof: an archive that has more than one reading, and a manifest with a setting that nobody can
 //! account for. In both cases, equal files no longer prove that the commit's code is installed.
 //!
-//! SPEC track-record: Missing proofs.
+//! SPEC risk-signals: Trust downgrades.
 
 #[cfg(test)]
 mod tests;

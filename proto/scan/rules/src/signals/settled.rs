@@ -1,4 +1,4 @@
-//! Recognises a release that cannot be a trust downgrade, whatever its history says. SPEC track-record: Settled releases.
+//! Recognises a release that cannot be a trust downgrade, whatever its history says. SPEC risk-signals: Settled releases.
 //!
 //! These functions raise no signal. They let a scan skip the history of a release that is older than every cooldown.
 

@@ -1,4 +1,4 @@
-//! Compares the committed bundle of an action with rebuilt ones. SPEC build-action: Comparison.
+//! Compares the committed bundle of an action with rebuilt ones. SPEC build-types: GitHub Actions.
 //!
 //! The two questions here err in opposite directions. [`is_same_bundle`] verifies a file, so it ignores nothing that can run.
 //! [`has_new_code`] flags a file, so it ignores everything that can vary between honest builds.

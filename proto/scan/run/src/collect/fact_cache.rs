@@ -1,7 +1,7 @@
 //! Stores the facts that an inspection has found about a settled release, so that later scans need not inspect the release again.
 //!
 //! Decisions are never stored, because settings, approvals and advisories change. Each scan derives them from the facts again. The rules
-//! are specified in `docs/spec/cache.md`.
+//! are summarized in `docs/reference/scan.md`, section "The cache".
 
 use std::collections::BTreeSet;
 use std::time::Duration;

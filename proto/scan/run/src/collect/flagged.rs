@@ -1,7 +1,7 @@
 //! Remembers which files a rebuild on this machine has flagged, so that a later scan without that rebuild still fails them.
 //!
-//! Only findings are kept here. A rebuild that clears a file never lets a scan without rebuilds pass. See "Findings of rebuilds" in
-//! `docs/spec/cache.md`.
+//! Only findings are kept here. A rebuild that clears a file never lets a scan without rebuilds pass. See "Client" in
+//! `docs/spec/storage.md`.
 
 use std::io;
 use std::sync::Arc;

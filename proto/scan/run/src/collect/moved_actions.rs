@@ -1,4 +1,4 @@
-//! Finds the actions that a change leaves as they are, but whose tags have moved. SPEC actions: Nested actions.
+//! Finds the actions that a change leaves as they are, but whose tags have moved. SPEC action-comparison: Tags.
 
 use std::collections::BTreeSet;
 use std::path::Path;

@@ -2,7 +2,7 @@
 //!
 //! Each match lists the cases that are a proof, so that a new state or origin is not checked until somebody adds it here.
 //!
-//! SPEC upgrade: The four proofs.
+//! SPEC source-comparison: Checked and unchecked code.
 
 use quorate_inspect::inspector::changes::FileOrigin;
 use quorate_lockfile::Entry;

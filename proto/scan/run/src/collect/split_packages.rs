@@ -1,7 +1,7 @@
 //! Recognises a new package that comes from the repository of another, established package of the same project.
 //!
 //! Whoever can commit such a package could have committed the same code to the established one, which would pass at once. So its first
-//! release is only a weak risk signal. SPEC track-record: New dependencies.
+//! release is only a weak risk signal. SPEC risk-signals: New dependencies.
 
 use std::collections::BTreeSet;
 

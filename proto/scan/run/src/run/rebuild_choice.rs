@@ -1,4 +1,4 @@
-//! Chooses the packages that `quorate scan --rebuild` builds. SPEC upgrade: What `--rebuild` builds.
+//! Chooses the packages that `quorate scan --rebuild` builds. See `docs/reference/scan.md`, section "Rebuild generated code".
 
 use std::collections::BTreeSet;
 

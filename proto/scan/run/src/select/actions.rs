@@ -1,4 +1,4 @@
-//! Resolves a project's GitHub Actions to commits, and adds what they use in turn. Implements "Scans" in `docs/spec/actions.md`.
+//! Resolves a project's GitHub Actions to commits, and adds what they use in turn.
 //!
 //! A resolved action is like a line of a lock file with a version and a hash, so the rest of a scan treats it like any other package.
 //! What remains special is the reference itself. Its problems are found here in every scan, so no verdict or stored fact can hide them.

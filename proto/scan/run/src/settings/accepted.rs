@@ -3,7 +3,7 @@
 //! Each line accepts one package, and only with the exact contents that were reviewed. A line has the form `PACKAGE sha256:… suspect`, or
 //! ends in `held` for a less serious finding. A line with only the ID of an OSV record accepts that record as false.
 //!
-//! SPEC cli: `quorate scan`.
+//! See `docs/findings.md`, section "Accept a finding".
 
 use std::collections::BTreeSet;
 use std::io::Write as _;

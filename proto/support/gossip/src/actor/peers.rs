@@ -302,7 +302,7 @@ impl<S: FeedStore> Actor<S> {
         let bans = self.peer_table.book.punish(peer, offence, now);
         self.peer_table.changed = true;
         let points = self.peer_table.book.points(&peer, now);
-        // Gossipsub expects negative scores for bad peers. The factor is part of the specification, section 6.
+        // Gossipsub expects negative scores for bad peers.
         self.swarm.behaviour_mut().gossip.set_application_score(&peer, -f64::from(points) / 2.0);
         if bans {
             tracing::warn!(%peer, points, "peer broke the rules and is banned for a while");

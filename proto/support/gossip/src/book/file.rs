@@ -1,6 +1,6 @@
 //! Reads and writes the file of the peer book: UTF-8 lines, each independent of the others.
 //!
-//! A damaged line costs only itself. `docs/spec/mesh.md`, section 5.
+//! A damaged line costs only itself. `docs/spec/storage.md`, section "Node".
 
 use std::fmt::Write as _;
 

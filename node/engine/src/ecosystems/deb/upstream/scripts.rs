@@ -1,6 +1,6 @@
 //! Judges the build scripts of a release archive that its tag does not have in the same form. Does no I/O.
 //!
-//! Honest archives have many: autotools generate some and copy others. `docs/spec/build-deb.md` has the rule and its limits.
+//! Honest archives have many: autotools generate some and copy others. `docs/spec/build-types.md` has the rule and its limits.
 
 use std::collections::BTreeSet;
 

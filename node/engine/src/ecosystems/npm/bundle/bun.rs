@@ -1,4 +1,4 @@
-//! Installs the dependencies of an action with Bun, and lets the action's scripts call it. SPEC build-action: Bun.
+//! Installs the dependencies of an action with Bun, and lets the action's scripts call it.
 
 use std::path::{Path, PathBuf};
 

@@ -1,4 +1,4 @@
-//! Chooses the scripts that write the bundle of an action. Does no I/O. SPEC build-action: Scripts.
+//! Chooses the scripts that write the bundle of an action. Does no I/O.
 
 use std::slice;
 

@@ -1,4 +1,4 @@
-//! Compares the files that an action runs with its rebuild, and expresses the result as an outcome. SPEC build-action: Comparison.
+//! Compares the files that an action runs with its rebuild, and expresses the result as an outcome. SPEC build-types: GitHub Actions.
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;

@@ -1,4 +1,4 @@
-//! Finds new code in a bundle that differs from its rebuild, and makes the builds that must confirm it. SPEC build-action: New code.
+//! Finds new code in a bundle that differs from its rebuild, and makes the builds that must confirm it. SPEC build-types: GitHub Actions.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! Handles files that are compiled in the publisher's build image. SPEC account: Machine code from a build image.
+//! Handles files that are compiled in the publisher's build image. SPEC source-comparison: Control builds.
 
 use quorate_inspect::release::Release;
 use quorate_inspect::source::Candidate;

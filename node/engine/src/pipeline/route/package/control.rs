@@ -1,4 +1,4 @@
-//! Weighs the differences of a package, and rebuilds its predecessor as the control. SPEC account: The control.
+//! Weighs the differences of a package, and rebuilds its predecessor as the control. SPEC source-comparison: Control builds.
 
 use std::collections::BTreeSet;
 

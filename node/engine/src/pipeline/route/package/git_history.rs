@@ -1,4 +1,4 @@
-//! Handles a file that differs from a build which asked git for its history. SPEC account: The control.
+//! Handles a file that differs from a build which asked git for its history.
 
 use quorate_inspect::error::answered;
 

@@ -1,4 +1,4 @@
-//! Rebuilds a package whose compiled members are all Go programs. SPEC build-go.
+//! Rebuilds a package whose compiled members are all Go programs. SPEC build-types: Go programs.
 //!
 //! The node infers how such a program was built. So a program that differs is new code only if the predecessor's comes out exactly.
 

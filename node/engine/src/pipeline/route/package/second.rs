@@ -1,4 +1,4 @@
-//! Builds a release again before generated code accuses it. SPEC track-record: A second build.
+//! Builds a release again before generated code accuses it. SPEC source-comparison: Control builds.
 
 use quorate_proto::Timestamp;
 use quorate_proto::result::SourceKind;

@@ -1,4 +1,4 @@
-//! Recognises a build that lacked a part of the source or a compiler. SPEC account: The control.
+//! Recognises a build that lacked a part of the source or a compiler. SPEC source-comparison: Corrections.
 
 use quorate_inspect::comparison::SourceComparison;
 use quorate_inspect::source::Lack;

@@ -1,4 +1,4 @@
-//! Finds the earlier releases that are needed only for detecting risk signals. SPEC track-record: Earlier releases.
+//! Finds the earlier releases that are needed only for detecting risk signals. SPEC risk-signals: Earlier releases.
 
 use quorate_proto::version::list_order;
 use quorate_rules::contents::Contents;

@@ -1,4 +1,4 @@
-//! Checks whether a project has moved, using the repositories that its earlier releases came from. SPEC account: Earlier releases.
+//! Checks whether a project has moved, using the repositories that its earlier releases came from. SPEC source-comparison.
 
 use std::collections::HashSet;
 use std::path::Path;

@@ -1,4 +1,4 @@
-//! Recognises a release that publishes the newest tagged release again under another version. SPEC account: Re-releases.
+//! Recognises a release that publishes the newest tagged release again under another version. SPEC source-comparison: The commit.
 //!
 //! Projects do this after a hijack, often by hand and without a new commit.
 

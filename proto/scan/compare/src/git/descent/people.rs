@@ -1,4 +1,4 @@
-//! Finds the people who are not new to a project. SPEC track-record: Known people.
+//! Finds the people who are not new to a project. SPEC risk-signals: The repository.
 
 use quorate_rules::git::People;
 use quorate_rules::signals::commits::CommitFacts;

@@ -1,4 +1,4 @@
-//! Compares an action's release with the previous one, for the risk signals. SPEC actions: Risk signals.
+//! Compares an action's release with the previous one, for the risk signals. SPEC action-comparison: Risk signals.
 
 use std::collections::BTreeSet;
 

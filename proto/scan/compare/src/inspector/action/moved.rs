@@ -1,4 +1,4 @@
-//! Makes sure that every moved tag has a source comparison, which a node can sign. SPEC actions: In a network.
+//! Makes sure that every moved tag has a source comparison, which a node can sign. SPEC action-comparison: In a network.
 
 use quorate_proto::action::ActionRef;
 use quorate_proto::result::{NotAttemptedReason, Outcome};

@@ -1,4 +1,4 @@
-//! Finds the commit and the version that a `uses:` reference means. SPEC actions: References.
+//! Finds the commit and the version that a `uses:` reference means. SPEC action-comparison: References.
 
 use futures::future::BoxFuture;
 use quorate_lockfile::Fault;

@@ -1,4 +1,4 @@
-//! Compares a Go module with its repository, and classifies the differences by severity. SPEC build-golang: Conclusions.
+//! Compares a Go module with its repository, and classifies the differences by severity. SPEC build-types: Go modules.
 
 use quorate_normalize::published_diff;
 use quorate_proto::Timestamp;

@@ -1,4 +1,4 @@
-//! Finds the risk signals of a Go module by comparing it with its earlier versions. SPEC build-golang: Track record.
+//! Finds the risk signals of a Go module by comparing it with its earlier versions. SPEC risk-signals: Go modules.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,4 +1,4 @@
-//! Fetches the web page whose `go-import` meta tag names a module's repository. SPEC build-golang: The commit.
+//! Fetches the web page whose `go-import` meta tag names a module's repository. SPEC build-types: Go modules.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Reads a Go module's `go.mod`, and finds out how old the modules are that it requires. SPEC build-golang: Young dependencies.
+//! Reads a Go module's `go.mod`, and finds out how old the modules are that it requires.
 
 use std::collections::BTreeSet;
 

@@ -1,7 +1,7 @@
 //! Lists the files of a Python release, finds those that a scan checks although this machine would not install them, and finds the
 //! release that an installer may take in its place.
 //!
-//! SPEC cli: The target.
+//! See `docs/reference/scan.md`, section "Platforms".
 
 use std::collections::BTreeSet;
 

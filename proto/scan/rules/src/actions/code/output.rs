@@ -1,4 +1,4 @@
-//! Tells a release commit that only adds build output to a branch from one that changes the action. SPEC actions: Commits on no branch.
+//! Tells a release commit that only adds build output to a branch from one that changes the action. SPEC action-comparison: Risk signals.
 
 use std::collections::{BTreeMap, BTreeSet};
 

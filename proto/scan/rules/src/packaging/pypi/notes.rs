@@ -1,6 +1,4 @@
 //! Recognises Python package metadata that differs only because of the build backend's version or the checkout's branch. Does no I/O.
-//!
-//! SPEC build-pypi: Notes of the backend.
 
 use std::collections::HashMap;
 

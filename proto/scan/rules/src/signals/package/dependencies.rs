@@ -1,4 +1,4 @@
-//! Finds the risk signals of the dependencies that a release adds to a default installation. SPEC track-record: New dependencies.
+//! Finds the risk signals of the dependencies that a release adds to a default installation. SPEC risk-signals: New dependencies.
 
 use quorate_proto::account::Effect;
 use quorate_proto::track_record::{Departure, DepartureKind, Weight};

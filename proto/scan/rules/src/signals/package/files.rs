@@ -1,6 +1,6 @@
 //! Compares each file and manifest field that no source explains with its counterpart in an earlier release.
 //!
-//! SPEC track-record: Members.
+//! SPEC risk-signals: Trust downgrades.
 
 use std::cell::LazyCell;
 use std::collections::{BTreeSet, HashSet};

@@ -1,4 +1,4 @@
-//! Compares how a release and its previous releases are linked to their repository. SPEC track-record: The source.
+//! Compares how a release and its previous releases are linked to their repository. SPEC risk-signals: Trust downgrades.
 
 use quorate_proto::track_record::{Departure, DepartureKind, Weight};
 

@@ -1,6 +1,6 @@
 //! Compares the properties of an upload that need no repository, such as install scripts and the registry's metadata.
 //!
-//! SPEC track-record: The upload.
+//! SPEC risk-signals: Trust downgrades.
 
 use quorate_proto::account::Effect;
 use quorate_proto::track_record::{Departure, DepartureKind, Weight};

@@ -1,4 +1,4 @@
-//! Finds the moves of version tags that a network's operators have attested. SPEC actions: In a network.
+//! Finds the moves of version tags that a network's operators have attested. SPEC action-comparison: In a network.
 
 use quorate_inspect::inspector::action::Resolution;
 use quorate_proto::action::{ActionName, ActionRef, CommitId, VersionTag};

@@ -1,7 +1,6 @@
 //! Decides whether something that the reader of an image could not identify is relevant to a list, and writes its row.
 //!
-//! It is relevant unless its ecosystem, its name, its classes or an SBOM rule out every entry. Implements "Unidentified contents" of
-//! `docs/spec/lists.md`.
+//! It is relevant unless its ecosystem, its name, its classes or an SBOM rule out every entry.
 
 use std::collections::BTreeMap;
 
