@@ -364,7 +364,8 @@ async fn only_foreign_words_accuse_if_an_action_of_the_workflow_cannot_be_had() 
     let mut package = Package::honest();
     let workflow = format!("jobs: {{ out: {{ steps: [uses: example/absent@{}, run: npm publish made] }} }}", "1".repeat(40));
     let source = [("index.js", "// Two.\nmodule.exports = 2;\n"), (".github/workflows/release.yml", &workflow)];
-    for (version, code) in [("1.2.0", "module.exports = 2;\n"), ("1.3.0", "module.exports = 2;\nconsole.log('intruder');\n")] {
+    // 1.2.0 changes more than comments, because stripped comments alone are no trust downgrade.
+    for (version, code) in [("1.2.0", "exports = module.exports = 2;\n"), ("1.3.0", "module.exports = 2;\nconsole.log('intruder');\n")] {
         package.tag(version, &[&[("package.json", manifest(version, &Value::Null).as_str())], &source[..]].concat(), 1);
         package.upload(version, &Value::Null, &[("index.js", code)], 1);
     }
