@@ -176,7 +176,7 @@ tests:
           - exp_labels: { severity: critical, instance: "log:8080", part: backup }
             exp_annotations:
               summary: "The backup of the coordinator at log:8080 is behind or has stopped"
-              description: "The log would end if the coordinator lost its disk now. Check `quorate mirror --follow` on the backup machine: its log says why it fails."
+              description: "The log would end if the coordinator lost its disk now. Check `quorate log mirror --follow` on the backup machine: its log says why it fails."
 
   - name: a receiver that accepts no alert for half an hour is reported, and a short failure is not
     interval: 1m

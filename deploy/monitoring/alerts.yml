@@ -69,7 +69,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "The backup of the coordinator at {{ $labels.instance }} is behind or has stopped"
-          description: "The log would end if the coordinator lost its disk now. Check `quorate mirror --follow` on the backup machine: its log says why it fails."
+          description: "The log would end if the coordinator lost its disk now. Check `quorate log mirror --follow` on the backup machine: its log says why it fails."
 
       - alert: QuorateArtifactNeedsAttention
         expr: increase(quorate_attention_verdicts_total[1h]) > 0

@@ -24,6 +24,7 @@ mod engine;
 mod enqueue;
 mod environment;
 mod feed;
+mod help;
 mod key;
 mod links;
 mod operator;
@@ -48,24 +49,27 @@ struct Cli {
     command: Command,
 }
 
+// The hidden commands do the work of `quorate scan --rebuild` and `quorate publish`.
 #[derive(Subcommand)]
 enum Command {
-    /// Create an operator and a node, join a network if invited, and start the node
+    /// Create a node, join a network if invited, and start the node
     ///
     /// Existing files are never changed. If the command is interrupted, run it again to resume.
     Setup(setup::Args),
     /// Rebuild the packages in lock files on this machine, and compare them with the published ones
+    #[command(hide = true)]
     Audit(audit::Args),
     /// Publish rebuild attestations as static files, for other teams to trust
-    #[command(subcommand)]
+    #[command(subcommand, hide = true)]
     Attest(attest::Command),
     /// Check before you publish whether nodes will verify a wheel, sdist, npm tarball or crate
     ///
     /// If not, the command prints what to change. It signs and uploads nothing, and needs no token.
+    #[command(hide = true)]
     Check(check::Args),
-    /// Rebuild one published file and print the result, without signing or publishing it
+    /// Rebuild one published file, without signing the result
     Rebuild(rebuild::Args),
-    /// Run the node, which rebuilds releases and shares signed attestations with its peers
+    /// Run the node, which rebuilds releases and shares the results
     Run(run::Args),
     /// Run a worker, which builds for a node and holds no signing key
     Worker(worker::Args),
@@ -73,18 +77,18 @@ enum Command {
     Workers(workers::Args),
     /// Add a release to a node's queue; the node may be stopped
     Enqueue(enqueue::Args),
-    /// List the jobs of a node by who wants them and by age, with their failed attempts
+    /// List a node's jobs, with their failed attempts
     Queue(queue::Args),
-    /// Check build definitions, which override the build settings that the node infers
+    /// Check build definitions, which override inferred settings
     #[command(subcommand)]
     Definition(definition::Command),
-    /// List the entries in a node's journal; the JSON output has one entry per line
+    /// List the entries in a node's journal, one on each line
     Feed(feed::Args),
     /// Export a rebuild attestation as a link file for `in-toto-verify`
     Links(links::Args),
     /// List the peers of a running node
     Peers(peers::Args),
-    /// Show missing journal entries, and nodes or logs that have signed conflicting histories
+    /// Show missing journal entries, and conflicting signed histories
     SyncStatus(peers::Args),
     /// Create an operator's root key, and certify nodes with it
     #[command(subcommand)]
@@ -101,7 +105,7 @@ enum Command {
     /// List, fetch and remove cached build tools
     #[command(subcommand)]
     Toolchains(toolchains::Command),
-    /// Check whether this machine can rebuild packages, and print what to install
+    /// Check whether this machine can rebuild, and say what to install
     Doctor(doctor::Args),
 }
 
@@ -118,20 +122,21 @@ pub(crate) fn main() -> ExitCode {
     if let Some(code) = quorate_manual::intercept(Cli::command) {
         return code;
     }
-    let (cli, matches) = match Cli::command().try_get_matches().and_then(|matches| Ok((Cli::from_arg_matches(&matches)?, matches))) {
-        Ok(parsed) => parsed,
-        Err(error) => {
-            let _ = error.print();
-            return if error.use_stderr() { ExitCode::from(FAILED) } else { ExitCode::SUCCESS };
-        }
-    };
+    let (cli, matches) =
+        match help::in_groups(Cli::command()).try_get_matches().and_then(|matches| Ok((Cli::from_arg_matches(&matches)?, matches))) {
+            Ok(parsed) => parsed,
+            Err(error) => {
+                let _ = error.print();
+                return if error.use_stderr() { ExitCode::from(FAILED) } else { ExitCode::SUCCESS };
+            }
+        };
     start_logging(&cli.command);
     let checked = matches.subcommand_matches("audit").map_or(Ok(()), quorate_audit::check_paths);
     match checked.and_then(|()| runtime(cli.command)) {
         Ok(code) => code,
         Err(error) if is_broken_pipe(&error) => ExitCode::SUCCESS,
         Err(error) => {
-            eprintln!("error: {error:#}");
+            quorate_manual::say!("error: {error:#}");
             ExitCode::from(FAILED)
         }
     }

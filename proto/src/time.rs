@@ -44,6 +44,16 @@ impl Timestamp {
         Self::from_unix_seconds(self.unix_seconds())
     }
 
+    /// Formats the time for people, as in `2027-01-31 12:00 UTC`.
+    pub fn to_minute(self) -> String {
+        self.0.strftime("%Y-%m-%d %H:%M UTC").to_string()
+    }
+
+    /// Formats the end of a wait like [`Self::to_minute`], but rounds up, so that the wait is over at the time shown.
+    pub fn to_next_minute(self) -> String {
+        self.plus(Duration::from_secs(59)).to_minute()
+    }
+
     /// The time `span` later; saturates at the end of the calendar.
     #[must_use]
     pub fn plus(self, span: Duration) -> Self {

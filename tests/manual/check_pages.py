@@ -29,10 +29,10 @@ PAGES = ["README.md", "docs/quick-start.md", "docs/demo.md", "docs/incident.md"]
 DOCUMENTED_DIRECTORY = "/tmp/quorate-demo"
 COMMAND_SECONDS = 300
 # These commands only read, so they can be repeated until nodes and witnesses have signed what an earlier command asked for.
-REPEATABLE = re.compile(r"quorate (verify|explain|affected|history|what-if|monitor|incident update)\b")
+REPEATABLE = re.compile(r"quorate (verify|log (history|monitor)|incident (affected|what-if|update))\b")
 # Text that differs between runs: times, places in the log, keys, digests and ports.
 VARYING = re.compile(
-    r"\d{4}-\d\d-\d\d([T ][\d:]+Z?)?|\d+ [A-Z][a-z]{2} at \d\d:\d\d|(?<=index )\d+|(?<=size )\d+"
+    r"\d{4}-\d\d-\d\d([T ][\d:]+Z?)?|(?<=index )\d+|(?<=size )\d+"
     r"|(?<=ed25519:)[0-9a-f]+|(?<=sha256:)[0-9a-f]+|(?<=127\.0\.0\.1:)\d+"
 )
 

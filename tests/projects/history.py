@@ -30,7 +30,7 @@ GOAL_PERCENT = 95
 DEFAULT_COOLDOWN_HOURS = {"unchecked": 48, "weak_signal": 48, "strong_signal": 14 * 24}
 MODES = {False: "without --rebuild", True: "with --rebuild"}
 # The reasons for an error that are limits of the benchmark. Any other error counts against the scan.
-BENCHMARK_LIMIT = re.compile(r"\bno-mirror: |\bmirror-ends: |\bstopped after \d+ second")
+BENCHMARK_LIMIT = re.compile(r"\b(?:no-mirror|mirror-ends)[:\]]|\bstopped after \d+ second")
 RECORDED_MEMBERS = ("package", "status", "evidence", "signals", "holdEnds", "state", "reason")
 # The user's git settings, such as hooks and commit signing, must not apply to the scratch repositories.
 GIT_ENVIRONMENT = {**os.environ, "GIT_CONFIG_GLOBAL": os.devnull, "GIT_CONFIG_NOSYSTEM": "1"}

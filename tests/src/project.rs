@@ -324,3 +324,9 @@ pub fn run(command: &mut Command) -> Said {
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
     (output.status.code(), text(&output.stdout), text(&output.stderr))
 }
+
+/// Returns the value for `--accept` of the first finding in a scan's report: in the command of a hold, or the ID of a failure.
+pub fn first_finding(report: &str) -> &str {
+    let line = report.lines().find(|line| line.contains("--accept '") || line.contains("Finding ID: "));
+    line.and_then(|line| line.split('\'').nth(1)).unwrap_or_else(|| panic!("{report}"))
+}

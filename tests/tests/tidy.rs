@@ -3,6 +3,8 @@
 
 #[path = "tidy/builds.rs"]
 mod builds;
+#[path = "tidy/documents.rs"]
+mod documents;
 #[path = "tidy/edges.rs"]
 mod edges;
 #[path = "tidy/imports.rs"]
@@ -399,42 +401,4 @@ fn every_property_of_a_parser_has_kept_inputs_and_they_are_small() {
     let sizes: Vec<u64> = inputs.iter().map(|path| fs::metadata(path).unwrap().len()).collect();
     assert!(sizes.iter().all(|size| *size <= FUZZ_INPUT_BYTES_MAX));
     assert!(sizes.iter().sum::<u64>() <= FUZZ_CORPUS_BYTES_MAX);
-}
-
-#[test]
-fn links_between_documents_lead_somewhere() {
-    for path in tracked(".md") {
-        let text = fs::read_to_string(&path).unwrap();
-        for target in text.split("](").skip(1).filter_map(|rest| rest.split(')').next()) {
-            let file = target.split('#').next().unwrap();
-            if file.is_empty() || file.contains("://") || file.starts_with("mailto:") {
-                continue;
-            }
-            assert!(path.parent().unwrap().join(file).exists(), "{}: link to {target} leads nowhere", path.display());
-        }
-    }
-}
-
-/// The words of a text that look like abbreviated commit ids. This goes by shape, because a checkout may lack the history.
-/// Full ids pass: the specifications cite other projects' commits that way.
-fn commit_ids(text: &str) -> Vec<&str> {
-    // Shortened digests and keys, such as `nf1:09aa31c1b2d7`, stay in one word with their prefix.
-    text.split(|c: char| !c.is_alphanumeric() && c != ':')
-        .map(|word| word.trim_end_matches(':'))
-        .filter(|word| (7..=12).contains(&word.len()) && word.bytes().all(|byte| byte.is_ascii_hexdigit()))
-        .filter(|word| word.contains(char::is_numeric) && word.contains(char::is_lowercase) && *word != "ed25519" && *word != "Ed25519")
-        .collect()
-}
-
-#[test]
-fn documents_name_commits_only_in_the_table_of_earlier_formats() {
-    let formats = root().join("docs/spec/README.md");
-    let page = fs::read_to_string(&formats).unwrap();
-    let table: Vec<_> = page.lines().skip_while(|line| !line.starts_with("| written up to")).take_while(|line| !line.is_empty()).collect();
-    assert!(table.iter().any(|row| !commit_ids(row).is_empty()), "no commit id was found in the table of earlier formats");
-    for path in tracked(".md") {
-        let text = fs::read_to_string(&path).unwrap();
-        let ids: Vec<_> = text.lines().filter(|line| path != formats || !table.contains(line)).flat_map(commit_ids).collect();
-        assert!(ids.is_empty(), "{} names the commits {ids:?}: link to docs/spec/README.md#earlier-formats instead", path.display());
-    }
 }

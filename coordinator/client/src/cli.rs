@@ -1,86 +1,77 @@
-//! The command line: the global options, and the list of commands.
+//! Parses the command line: the global options, and a command in its current or an earlier spelling.
 
-use std::fmt::Write as _;
+mod compat;
+mod current;
+mod forms;
+
+use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
-use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
+use clap::{Args as _, FromArgMatches as _, Subcommand as _};
 
 use crate::commands;
 use crate::output::format::FormatName;
+use compat::OldCommand;
+pub(crate) use current::{Command, ExportCommand, IncidentCommand, LogCommand};
 
 /// Heading of the options that every command has.
 const GLOBAL: &str = "Global options";
 
-/// Begins `quorate --help`. Clap does not break lines, so all help texts fit into 100 columns as they are.
+/// Begins `quorate --help`.
 const ABOUT: &str = "\
 Checks whether published packages match their source.
 
-Start by running `quorate scan` in your project. It needs no server and no configuration.
+In a Quorate network, independent operators rebuild new packages and sign the results. This program verifies their signatures, and counts \
+their votes under your own policy.
 
-Most other commands use a network of independent operators, who rebuild packages and sign
-attestations. Those commands fetch the attestations from the network's coordinator, verify them,
-and apply your own policy.";
+To start without a network, run `quorate scan` in your project.";
 
 /// Ends `quorate --help`.
 const AFTER_HELP: &str = "\
 Exit codes:
   0  pass: the policy is met, or nothing was found
-  1  fail: the policy is violated, or a difference or an affected artifact was found
+  1  fail: the policy is violated, or something differs or is affected
   2  error: the arguments are wrong, or the command could not finish
   3  hold: a release needs a review, a cooldown or more evidence
 
 Examples:
-  quorate scan
   quorate scan --since origin/main
-  quorate verify click-8.1.8-py3-none-any.whl
-  quorate explain click==8.1.8
-  quorate affected --tool 'flit-core>=3.9,<3.11'";
+  quorate verify --explain click==8.1.8
+  quorate incident affected --tool 'flit-core>=3.9,<3.11'";
 
-/// The groups in which `quorate --help` lists the commands.
-const GROUPS: [(&str, &[&str]); 3] = [
-    (
-        "Check",
-        &[
-            "scan",
-            "init",
-            "diff",
-            "trust",
-            "cache",
-            "verify",
-            "explain",
-            "audit",
-            "compare",
-            "bundle",
-            "pack",
-            "gate",
-            "admission",
-            "policy",
-        ],
-    ),
-    ("Respond", &["watch", "affected", "what-if", "incident", "order", "advise", "vouch", "declare", "import"]),
-    ("Audit the transparency log", &["history", "monitor", "mirror"]),
-];
-
-/// The command line.
-#[derive(Debug, Parser)]
-#[command(name = "quorate", version, about = ABOUT, after_help = AFTER_HELP)]
-#[command(mut_subcommand("scan", commands::scan::with_help))]
+/// The parsed command line.
+#[derive(Debug)]
 pub(crate) struct Cli {
-    #[command(subcommand)]
     pub(crate) command: Command,
+    pub(crate) global: GlobalOptions,
+    /// The arguments of the subcommand as clap has matched them. Unlike the fields, they tell which options the user has typed.
+    pub(crate) typed: clap::ArgMatches,
+}
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct GlobalOptions {
     /// Output format
     #[arg(long, global = true, value_enum, default_value = "human", help_heading = GLOBAL)]
     pub(crate) format: FormatName,
-    /// Policy file: the operators that you trust, and how many must agree
-    /// [default: ~/.config/quorate/policy.toml]
-    #[arg(long, global = true, value_name = "FILE", env = "QUORATE_POLICY", help_heading = GLOBAL, verbatim_doc_comment)]
+    /// Policy file: the operators that you trust, and how many must agree [default: ~/.config/quorate/policy.toml]
+    #[arg(long, global = true, value_name = "FILE", env = "QUORATE_POLICY", help_heading = GLOBAL)]
     pub(crate) policy: Option<PathBuf>,
     /// URL of the coordinator
     #[arg(long, visible_alias = "coordinator", global = true, value_name = "URL", env = "QUORATE_SERVER", help_heading = GLOBAL)]
     pub(crate) server: Option<String>,
-    /// The arguments of the subcommand as clap has matched them. Unlike the fields, they tell which options the user has typed.
-    #[arg(skip)]
-    pub(crate) typed: clap::ArgMatches,
+}
+
+/// Returns the definition of the command line, without the old spellings.
+pub(crate) fn program() -> clap::Command {
+    let program = Command::augment_subcommands(GlobalOptions::augment_args(clap::Command::new("quorate")));
+    let program = program.version(env!("CARGO_PKG_VERSION")).about(ABOUT).after_help(AFTER_HELP);
+    let program = program.subcommand_required(true).arg_required_else_help(true);
+    forms::with_selectors(program).mut_subcommand("scan", commands::scan::with_help)
+}
+
+fn without_environment(program: clap::Command) -> clap::Command {
+    let without = |command: clap::Command, option| command.mut_arg(option, |argument| argument.env(None::<&'static str>));
+    ["policy", "server"].into_iter().fold(program, without)
 }
 
 impl Cli {
@@ -89,35 +80,31 @@ impl Cli {
     /// After an error it is parsed again without the environment, because clap would list the options that the environment provides as
     /// if they were missing. A scan continues with that result: it reads `QUORATE_POLICY` itself, and accepts an empty value.
     pub(crate) fn read() -> Self {
-        let parse = |command| {
-            let matches = with_groups(command).try_get_matches()?;
-            let typed = matches.subcommand().map(|(_, typed)| typed.clone()).unwrap_or_default();
-            Self { typed, ..Self::from_arg_matches(&matches)? }.checked()
-        };
-        parse(Self::command()).unwrap_or_else(|error| match parse(Self::without_environment()) {
+        let words: Vec<_> = std::env::args_os().collect();
+        Self::parse(program(), &words).unwrap_or_else(|error| match Self::parse(without_environment(program()), &words) {
             // `--help` and `--version` come here as well.
             _ if !error.use_stderr() => error.exit(),
-            Ok(cli)
-                if matches!(
-                    cli.command,
-                    Command::Scan(_) | Command::Init(_) | Command::Diff(_) | Command::Trust(_) | Command::Cache(_)
-                ) =>
-            {
-                cli
-            }
+            Ok(cli) if !cli.command.uses_global_policy() => cli,
             Ok(_) => error.exit(),
             Err(clearer) => clearer.exit(),
         })
     }
 
-    fn without_environment() -> clap::Command {
-        let without = |command: clap::Command, option| command.mut_arg(option, |argument| argument.env(None::<&'static str>));
-        ["policy", "server"].into_iter().fold(Self::command(), without)
+    fn parse(program: clap::Command, words: &[OsString]) -> Result<Self, clap::Error> {
+        let program = forms::selected_by(words).fold(OldCommand::add_to(program), |program, form| form.replace_in(program));
+        let matches = program.try_get_matches_from(words)?;
+        let (name, typed) = matches.subcommand().expect("a command is required");
+        let command = match forms::selected_by(words).find(|form| form.command == name) {
+            Some(form) => (form.parse)(typed)?,
+            None if OldCommand::has_subcommand(name) => OldCommand::from_arg_matches(&matches)?.into(),
+            None => Command::from_arg_matches(&matches)?,
+        };
+        Self { command, global: GlobalOptions::from_arg_matches(&matches)?, typed: typed.clone() }.checked()
     }
 
     /// The definition of `quorate scan`.
     pub(crate) fn scan_command() -> clap::Command {
-        Self::command().find_subcommand("scan").expect("scan is a command").clone()
+        program().find_subcommand("scan").expect("scan is a command").clone()
     }
 
     /// Refuses a conflict with a value, which clap cannot declare.
@@ -131,87 +118,11 @@ impl Cli {
     }
 }
 
-/// The commands. Each is also listed in [`GROUPS`].
-#[derive(Debug, Subcommand)]
-pub(crate) enum Command {
-    /// Compare your project's packages with their source (start here; needs no server)
-    Scan(Box<commands::scan::Args>),
-    /// Write the settings and the CI workflow that check this project
-    Init(commands::init::Args),
-    /// Show what changed between two releases, and where each change comes from
-    Diff(Box<commands::diff::Args>),
-    /// Let `scan` use the rebuilds that other teams publish
-    Trust(Box<commands::trust::Args>),
-    /// Show or clear the cache of `scan` and `diff`
-    Cache(commands::cache::Args),
-    /// Decide whether a file or package passes, is held or fails under your policy
-    Verify(commands::verify::Args),
-    /// Show the reasons for a decision, the code to review, and each operator's finding
-    Explain(commands::explain::Args),
-    /// Check lock files, images or installed packages against a network's verdicts
-    Audit(commands::audit::Args),
-    /// Save a verdict with its evidence, to verify it later without a server
-    Bundle(commands::bundle::Args),
-    /// Create an offline verdict database, to check projects without a server
-    Pack(commands::pack::Args),
-    /// Run a proxy that lets package clients install only what your policy allows
-    #[cfg(unix)]
-    Gate(commands::gate::Args),
-    /// Run a Kubernetes webhook that admits only the images that your policy allows
-    #[cfg(unix)]
-    Admission(commands::admission::Args),
-    /// Find the artifacts that an incident affects, by build tool, source, operator or time
-    #[command(after_help = "`--format` also takes csv, markdown, osv, openvex and cyclonedx.")]
-    Affected(commands::affected::args::Args),
-    /// Show from the transparency log how the verdicts on a package or file changed
-    History(commands::history::Args),
-    /// Sign one advisory for all artifacts that match the criteria of `affected`
-    Advise(commands::advise::Args),
-    /// Sign an approval of a finding that you have reviewed, also for later releases
-    Vouch(commands::vouch::Args),
-    /// Ask nodes to rebuild artifacts now
-    Order(commands::order::Args),
-    /// Collect an incident's report and its proofs in one directory
-    Incident(commands::incident::Args),
-    /// Print new verdicts as the network reaches them
-    Watch(commands::watch::Args),
-    /// Audit the transparency log, and detect a split view
-    Monitor(commands::monitor::Args),
-    /// Copy the transparency log to a directory, or check such a copy
-    Mirror(commands::mirror::Args),
-    /// Compare two files, such as a published one and a rebuilt one
-    Compare(commands::compare::Args),
-    /// Create, update, inspect or export your policy
-    #[command(subcommand)]
-    Policy(commands::policy::PolicyCommand),
-    /// Show what would change without an operator, or under another policy
-    WhatIf(commands::what_if::Args),
-    /// Sign and publish an advisory, an approval, a revocation or a retraction
-    #[command(subcommand)]
-    Declare(commands::declare::args::Declare),
-    /// Import attestations from outside rebuilders into the transparency log
-    Import(commands::import::Args),
-}
-
-/// Lists the commands of the help in [`GROUPS`]. Clap has only one list, so that is hidden. Man pages and completions are made without this.
-fn with_groups(program: clap::Command) -> clap::Command {
-    let (header, literal) = (program.get_styles().get_header(), program.get_styles().get_literal());
-    let mut template = format!("{{about}}\n\n{{usage-heading}} {{usage}}\n\n{header}Commands:{header:#}");
-    for (title, names) in GROUPS {
-        let _ = writeln!(template, "\n {header}{title}{header:#}");
-        for command in names.iter().filter_map(|name| program.find_subcommand(name)) {
-            let _ = writeln!(template, "  {literal}{:<11}{literal:#}{}", command.get_name(), command.get_about().unwrap_or_default());
-        }
-    }
-    let program = program.help_template(template + "\n{all-args}{after-help}");
-    program.override_usage("quorate [OPTIONS] <COMMAND>").mut_subcommands(|command| command.hide(true))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    /// Words of the formats and the source code that a newcomer would misread. `docs/reference/glossary.md` says what to write instead.
+    /// Words of the formats and the source code that a newcomer would misread. `docs/reference/results.md` says what to write instead.
     const PRIVATE_WORDS: &str = "member, account, track record, departure, notable, downgraded, as usual, apart, predecessor, accuse, \
         accused, condemned, the log, assist, packer, pack, order, drill, grade, vouch, vouches, person, people, receiver, forge, thief, \
         judge, look at, address, addresses, login, folder, bill of materials, bills of materials, alarm, heard";
@@ -243,27 +154,55 @@ mod tests {
 
     #[test]
     fn no_help_text_uses_a_private_word() {
-        assert_eq!(private_words_in("--pack <FOLDER>  Judge the members, as `quorate vouch` does"), ["member", "judge", "folder"]);
-        assert_has_no_private_word(&Cli::without_environment());
+        assert_eq!(private_words_in("--pack <FOLDER>  Judge the members, as `quorate incident vouch` does"), ["member", "judge", "folder"]);
+        assert_has_no_private_word(&without_environment(OldCommand::add_to(program())));
+    }
+
+    fn parse(line: &str) -> Result<Cli, clap::Error> {
+        let words: Vec<_> = ["quorate"].into_iter().chain(line.split(' ')).map(OsString::from).collect();
+        Cli::parse(without_environment(program()), &words)
     }
 
     #[test]
     fn an_audit_takes_its_format_before_or_after_the_command() {
-        for line in [["quorate", "--format=sarif", "audit"], ["quorate", "audit", "--format=sarif"]] {
-            assert_eq!(Cli::try_parse_from(line).expect("valid").format, FormatName::Sarif);
+        for line in ["--format=sarif audit", "audit --format=sarif", "--format=sarif scan --verdicts-only"] {
+            assert_eq!(parse(line).expect("valid").global.format, FormatName::Sarif);
         }
-        let help = Cli::try_parse_from(["quorate", "audit", "--help"]).expect_err("prints the help").to_string();
-        assert!(help.contains("human, json, sarif, junit, markdown or csv") && !help.contains("html"), "{help}");
+        let help = parse("scan --verdicts-only --help").expect_err("prints the help").to_string();
+        assert!(help.contains("sarif") && help.contains("--ask-index") && !help.contains("html"), "{help}");
+    }
+
+    #[cfg(unix)]
+    #[test]
+    fn an_old_spelling_means_the_same_as_the_new_one() {
+        for (old, new) in [
+            ("audit uv.lock --min-age 7d", "scan uv.lock --min-age 7d --verdicts-only"),
+            ("audit --image=registry.example/a:1", "scan --image=registry.example/a:1"),
+            ("audit --installed pip", "scan --installed pip"),
+            ("compare a b --html c", "diff --files a b --html c"),
+            ("explain a==1", "verify --explain a==1"),
+            ("policy check --bundle b", "verify --explain=policy --bundle b"),
+            ("policy doctor", "trust doctor"),
+            ("policy update", "trust update"),
+            ("policy tlog", "export tlog-policy"),
+            ("policy key -o k", "export log-key -o k"),
+            ("bundle a==1 -o b", "export bundle a==1 -o b"),
+            ("affected --tool a", "incident affected --tool a"),
+            ("declare key k", "incident declare key k"),
+            ("monitor --once", "log monitor --once"),
+        ] {
+            let [before, now] = [old, new].map(|line| format!("{:?}", parse(line).expect(line).command));
+            assert_eq!(before, now);
+        }
     }
 
     #[test]
-    fn every_command_is_in_exactly_one_group() {
-        let program = Cli::command();
-        let mut commands: Vec<_> = program.get_subcommands().map(clap::Command::get_name).collect();
-        let mut grouped = GROUPS.map(|(_, names)| names).concat();
-        grouped.retain(|name| cfg!(unix) || !["gate", "admission"].contains(name));
-        commands.sort_unstable();
-        grouped.sort_unstable();
-        assert_eq!(grouped, commands);
+    fn an_option_is_refused_where_it_would_be_ignored() {
+        for line in
+            ["scan --verdicts-only --rebuild", "scan --ask-index", "scan --require rebuilt --allow-unknown", "diff --files a b --all"]
+        {
+            assert!(parse(line).expect_err(line).use_stderr());
+        }
+        assert!(matches!(parse("scan -- --image").expect("names a file").command, Command::Scan(_)));
     }
 }

@@ -1,7 +1,5 @@
 //! One module for each command, with its arguments.
 
-#[cfg(unix)]
-pub(crate) mod admission;
 pub(crate) mod advise;
 pub(crate) mod affected;
 pub(crate) mod audit;
@@ -22,6 +20,7 @@ pub(crate) mod monitor;
 pub(crate) mod order;
 pub(crate) mod pack;
 pub(crate) mod policy;
+pub(crate) mod publish;
 pub(crate) mod scan;
 pub(crate) mod trust;
 pub(crate) mod verify;

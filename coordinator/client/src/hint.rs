@@ -23,8 +23,8 @@ fn of_setting(missing: &MissingSetting) -> &'static str {
         MissingSetting::Policy(_) => {
             "to check packages without a network of operators, run `quorate scan`. It needs no policy\n\
              hint: a policy lists the operators that you trust. Pass --policy FILE, set QUORATE_POLICY, or write one:\n\
-             \x20     quorate policy init --server https://quorate.example\n\
-             \x20     quorate policy init --operator alpha=ed25519:… --operator bravo=ed25519:…"
+             \x20     quorate trust init --server https://quorate.example\n\
+             \x20     quorate trust init --operator alpha=ed25519:… --operator bravo=ed25519:…"
         }
         MissingSetting::Server => "pass --server URL or set QUORATE_SERVER. A bundle needs no server: quorate verify --bundle FILE",
     }

@@ -10,9 +10,11 @@ mod commands;
 mod hint;
 mod input;
 mod log;
+mod node;
 mod output;
 
 use std::io::IsTerminal as _;
+use std::path::PathBuf;
 use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::SystemTime;
@@ -25,15 +27,16 @@ use quorate_verify::file::read_bundle;
 use quorate_verify::session::{Found, Session};
 use quorate_verify::{Server, Trust, Verifier};
 
-use crate::cli::{Cli, Command};
+use crate::cli::{Cli, Command, ExportCommand, GlobalOptions, IncidentCommand, LogCommand};
 use crate::commands::affected::export::{self, ListFormat};
-use crate::commands::policy::{self, PolicyCommand};
-use crate::commands::what_if::{self, Alternatives};
 #[cfg(unix)]
-use crate::commands::{admission, gate};
+use crate::commands::gate;
+use crate::commands::policy::{self, PolicyCommand};
+use crate::commands::verify::Explain;
+use crate::commands::what_if::{self, Alternatives};
 use crate::commands::{
     advise, affected, audit, bundle, cache, compare, declare, diff, explain, history, import, incident, init, mirror, monitor, order, pack,
-    scan, trust, verify, vouch, watch,
+    publish, scan, trust, verify, vouch, watch,
 };
 use crate::hint::hint;
 use crate::input::settings::{self, current_policy, usual_policy};
@@ -41,6 +44,7 @@ use crate::input::target::{Target, find_all};
 use crate::log::files::LogFiles;
 use crate::output::answer::{self, Answer};
 use crate::output::exit::Exit;
+use crate::output::format::{Format, FormatName};
 
 #[cfg(all(feature = "jemalloc", not(target_env = "msvc")))]
 #[global_allocator]
@@ -64,11 +68,12 @@ fn main() -> ExitCode {
 fn run_and_report() -> ExitCode {
     // Fails only if a provider is installed already, which is as good.
     let _ = rustls::crypto::ring::default_provider().install_default();
-    if let Some(code) = quorate_manual::intercept(<Cli as clap::CommandFactory>::command) {
+    if let Some(code) = quorate_manual::intercept(cli::program) {
         return code;
     }
     let cli = Cli::read();
     let exit = match run(&cli) {
+        Ok(answer) if cli.global.format == FormatName::Human && cli.command.prints_prose() => answer.wrapped().print(),
         Ok(answer) => answer.print(),
         Err(error) => {
             answer::report(&error, hint(&error).as_deref());
@@ -90,99 +95,99 @@ fn run(cli: &Cli) -> anyhow::Result<Answer> {
     let mut runtime = match cli.command {
         // It passes many files on at the same time.
         #[cfg(unix)]
-        Command::Gate(_) | Command::Admission(_) => tokio::runtime::Builder::new_multi_thread(),
+        Command::Gate(_) => tokio::runtime::Builder::new_multi_thread(),
         Command::Scan(_) => tokio::runtime::Builder::new_multi_thread(),
         _ => tokio::runtime::Builder::new_current_thread(),
     };
     let runtime = runtime.enable_all().build().context("starting the async runtime")?;
-    runtime.block_on(dispatch(&Setup { cli, now: Timestamp::from(SystemTime::now()) }))
+    runtime.block_on(dispatch(&Setup { global: &cli.global, now: Timestamp::from(SystemTime::now()) }, cli))
 }
 
 /// Runs the command that was typed.
-async fn dispatch(setup: &Setup<'_>) -> anyhow::Result<Answer> {
-    let (cli, paint) = (setup.cli, paint());
-    let format = cli.format.plain();
+async fn dispatch(setup: &Setup<'_>, cli: &Cli) -> anyhow::Result<Answer> {
+    let (global, paint) = (setup.global, paint());
+    let format = global.format.plain();
     match &cli.command {
         Command::Scan(args) => Box::pin(scan::run(args, &Cli::scan_command(), &cli.typed, paint)).await,
-        Command::Init(args) => init::run(args),
-        Command::Diff(args) => Box::pin(diff::run(args, cli.format, paint)).await,
-        Command::Trust(args) => Box::pin(trust::run(args, format?)).await,
-        Command::Cache(args) => cache::run(args, format?),
-        Command::Verify(args) => {
-            let (format, (trust, found)) = (format?, setup.find(args).await?);
-            Ok(verify::answer(&trust, found, format, paint))
-        }
-        Command::Explain(args) => explain::run(&setup.session()?, &args.targets, format?, paint).await,
         #[cfg(unix)]
         Command::Audit(args) if audit::images::are_asked(args) => setup.audit_images(args, paint).await,
-        #[cfg(unix)]
-        Command::Admission(args) => admission::serve(setup.trust()?, setup.server().ok(), args).await,
         Command::Audit(args) if args.entries => audit::entries(args),
-        Command::Audit(args) if !args.options.against.is_empty() => audit::against(args, cli.format, paint).await,
-        Command::Audit(args) => audit::run(&setup.verifier(args)?, args, cli.format, paint).await,
-        Command::Bundle(args) => bundle::run(&setup.session()?, args, cli.format, paint).await,
-        Command::Pack(args) => pack::run(setup.session()?, args, format?).await,
+        Command::Audit(args) if !args.options.against.is_empty() => audit::against(args, global.format, paint).await,
+        Command::Audit(args) => audit::run(&setup.verifier(args)?, args, global.format, paint).await,
+        Command::Init(args) => init::run(args),
+        Command::Diff(args) => Box::pin(diff::run(args, global.format, paint)).await,
+        Command::Compare(args) => compare::run(args, global.format.of_report()?, paint),
+        Command::Verify(args) => setup.verify(args, format?, paint).await,
+        Command::Trust(args) => match &args.policy_command {
+            None => Box::pin(trust::run(args, format?)).await,
+            Some(PolicyCommand::Init(args)) => policy::init::run(args, global.server.as_deref(), setup.policy_path(), format?).await,
+            Some(PolicyCommand::Update(args)) => policy::update::run(args, global.server.as_deref(), setup.policy_path(), format?).await,
+            Some(PolicyCommand::Doctor) => Ok(policy::doctor::run(&setup.trust()?.policy, format?, paint)),
+        },
         #[cfg(unix)]
         Command::Gate(args) => match &args.command {
-            None => gate::serve(setup.trust()?, cli.policy.clone().or_else(usual_policy), setup.server().ok(), &args.serve).await,
+            None => gate::serve(setup.trust()?, setup.policy_path(), setup.server().ok(), &args.serve).await,
             Some(gate::Command::Setup(args)) => gate::setup::run(args, paint).await,
             Some(gate::Command::Doctor(args)) => gate::doctor::run(args, format?, paint),
             Some(gate::Command::Run(args)) => gate::run::run(args).await.map(|ended| match ended {}),
+            Some(gate::Command::Admission(args)) => gate::admission::serve(setup.trust()?, setup.server().ok(), args).await,
         },
-        Command::Affected(args) => match ListFormat::named(cli.format) {
-            Some(format) => export::run(&setup.session()?, args, format).await,
-            None => affected::run(&setup.session()?, args, format?, paint).await,
+        Command::Publish(command) => publish::run(command, &cli.typed).map(|replaced| match replaced {}),
+        Command::Incident(command) => match command {
+            IncidentCommand::Affected(args) => match ListFormat::named(global.format) {
+                Some(format) => export::run(&setup.session()?, args, format).await,
+                None => affected::run(&setup.session()?, args, format?, paint).await,
+            },
+            IncidentCommand::WhatIf(args) => {
+                let both = Alternatives::load(args, global.policy.as_deref(), current_policy().as_deref())?;
+                what_if::run(&setup.session_under(both.asking().clone())?, args, &both, format?, paint).await
+            }
+            IncidentCommand::Order(args) => order::run(&setup.session()?, args, format?, paint).await,
+            IncidentCommand::Advise(args) => advise::run(&setup.session()?, args, format?).await,
+            IncidentCommand::Vouch(args) if !args.results.is_empty() => {
+                vouch::from_results(&setup.trust()?, Times { clock: setup.now, as_of: setup.now }, args, format?)
+            }
+            IncidentCommand::Vouch(args) => vouch::run(&setup.session()?, args, format?, paint).await,
+            IncidentCommand::Declare(args) => declare::run(args, global.server.as_deref(), format?).await,
+            IncidentCommand::Report(command) => incident::run(&setup.session()?, command, format?, paint).await,
         },
-        Command::History(args) => history::run(&setup.session()?, args, format?, paint).await,
-        Command::Advise(args) => advise::run(&setup.session()?, args, format?).await,
-        Command::Vouch(args) if !args.results.is_empty() => {
-            vouch::from_results(&setup.trust()?, Times { clock: setup.now, as_of: setup.now }, args, format?)
-        }
-        Command::Vouch(args) => vouch::run(&setup.session()?, args, format?, paint).await,
-        Command::Order(args) => order::run(&setup.session()?, args, format?, paint).await,
-        Command::Incident(args) => incident::run(&setup.session()?, args, format?, paint).await,
-        Command::Watch(args) => watch::run(&setup.session()?, args, format?, paint).await,
-        Command::Monitor(args) => monitor::run(&setup.trust()?, &setup.log(args)?, args, format?).await,
-        // `--check` must work without a server, so it gets no session.
-        Command::Mirror(args) if args.check => mirror::check(&setup.trust()?, args, format?).await,
-        Command::Mirror(args) => mirror::run(&setup.session()?, args, format?).await,
-        Command::Compare(args) => compare::run(args, cli.format.of_report()?, paint),
-        Command::Policy(PolicyCommand::Doctor) => Ok(policy::doctor::run(&setup.trust()?.policy, format?, paint)),
-        Command::Policy(PolicyCommand::Check(args)) => {
-            let (format, (trust, found)) = (format?, setup.find(args).await?);
-            Ok(policy::check::answer(&trust, found, format, paint, setup.times(args).as_of))
-        }
-        Command::Policy(PolicyCommand::Tlog(args)) => policy::tlog::run(&setup.trust()?, args, format?),
-        Command::Policy(PolicyCommand::Key(args)) => policy::key::run(&setup.trust()?, args, format?),
-        Command::Policy(PolicyCommand::Init(args)) => {
-            policy::init::run(args, cli.server.as_deref(), cli.policy.clone().or_else(usual_policy), format?).await
-        }
-        Command::Policy(PolicyCommand::Update(args)) => {
-            policy::update::run(args, cli.server.as_deref(), cli.policy.clone().or_else(usual_policy), format?).await
-        }
-        Command::WhatIf(args) => {
-            let both = Alternatives::load(args, cli.policy.as_deref(), current_policy().as_deref())?;
-            what_if::run(&setup.session_under(both.asking().clone())?, args, &both, format?, paint).await
-        }
-        Command::Declare(args) => declare::run(args, cli.server.as_deref(), format?).await,
-        Command::Import(args) => import::run(args, setup.server()?, format?).await,
+        Command::Log(command) => match command {
+            LogCommand::Watch(args) => watch::run(&setup.session()?, args, format?, paint).await,
+            LogCommand::History(args) => history::run(&setup.session()?, args, format?, paint).await,
+            LogCommand::Monitor(args) => monitor::run(&setup.trust()?, &setup.log(args)?, args, format?).await,
+            // `--check` must work without a server, so it gets no session.
+            LogCommand::Mirror(args) if args.check => mirror::check(&setup.trust()?, args, format?).await,
+            LogCommand::Mirror(args) => mirror::run(&setup.session()?, args, format?).await,
+            LogCommand::Import(args) => import::run(args, setup.server()?, format?).await,
+        },
+        Command::Export(command) => match command {
+            ExportCommand::Bundle(args) => bundle::run(&setup.session()?, args, global.format, paint).await,
+            ExportCommand::Pack(args) => pack::run(setup.session()?, args, format?).await,
+            ExportCommand::TlogPolicy(args) => policy::tlog::run(&setup.trust()?, args, format?),
+            ExportCommand::LogKey(args) => policy::key::run(&setup.trust()?, args, format?),
+        },
+        Command::Cache(args) => cache::run(args, format?),
     }
 }
 
 /// Access to everything that the command line and the environment provide. Each part is read when a command asks for
 /// it: `compare` needs no policy, and a bundle no server.
 struct Setup<'a> {
-    cli: &'a Cli,
+    global: &'a GlobalOptions,
     now: Timestamp,
 }
 
 impl Setup<'_> {
     fn trust(&self) -> anyhow::Result<Trust> {
-        settings::trust(self.cli.policy.as_deref(), usual_policy().as_deref())
+        settings::trust(self.global.policy.as_deref(), usual_policy().as_deref())
+    }
+
+    fn policy_path(&self) -> Option<PathBuf> {
+        self.global.policy.clone().or_else(usual_policy)
     }
 
     fn server(&self) -> anyhow::Result<Server> {
-        settings::server(self.cli.server.as_deref())
+        settings::server(self.global.server.as_deref())
     }
 
     fn session(&self) -> anyhow::Result<Session> {
@@ -209,9 +214,9 @@ impl Setup<'_> {
     #[cfg(unix)]
     async fn audit_images(&self, args: &audit::Args, paint: Paint) -> anyhow::Result<Answer> {
         if args.options.against.is_empty() {
-            audit::images::run(&self.verifier(args)?, args, self.cli.format, paint).await
+            audit::images::run(&self.verifier(args)?, args, self.global.format, paint).await
         } else {
-            audit::images::against(self.verifier(args).ok().as_ref(), args, self.cli.format, paint).await
+            audit::images::against(self.verifier(args).ok().as_ref(), args, self.global.format, paint).await
         }
     }
 
@@ -227,7 +232,22 @@ impl Setup<'_> {
         })
     }
 
-    /// Assesses what `verify` and `policy check` ask about: from a bundle if one is named, else from the coordinator.
+    async fn verify(&self, args: &verify::Args, format: Format, paint: Paint) -> anyhow::Result<Answer> {
+        if args.explain == Some(Explain::Evidence) {
+            anyhow::ensure!(
+                args.bundle.is_none() && args.package.is_none() && args.as_of.is_none(),
+                "--explain shows a coordinator's current evidence. With --bundle, --package or --as-of, pass --explain=policy"
+            );
+            return explain::run(&self.session()?, &args.targets, format, paint).await;
+        }
+        let (trust, found) = self.find(args).await?;
+        Ok(match args.explain {
+            Some(_) => policy::check::answer(&trust, found, format, paint, self.times(args).as_of),
+            None => verify::answer(&trust, found, format, paint),
+        })
+    }
+
+    /// Assesses what `verify` asks about: from a bundle if one is named, else from the coordinator.
     async fn find(&self, args: &verify::Args) -> anyhow::Result<(Arc<Trust>, Found)> {
         if let Some(path) = &args.bundle {
             let trust = Arc::new(self.trust()?);

@@ -17,7 +17,7 @@ use crate::verdicts::answer::Answer;
 
 /// Explains the alarm about the backup.
 pub(crate) const BACKUP_LAGS: &str = "the backup of the log is behind or has stopped, so the log would end if the coordinator lost its \
-    disk: check `quorate mirror --follow` on the backup machine";
+    disk: check `quorate log mirror --follow` on the backup machine";
 
 /// The subject of one message. An [`Answer`] is the decision about the file at the time of the message.
 #[derive(Debug)]

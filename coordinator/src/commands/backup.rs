@@ -1,5 +1,6 @@
 //! The command `quorate-coordinator backup`, and the steps with which other commands keep the access list current.
 
+use quorate_manual::say;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
@@ -26,7 +27,7 @@ pub struct Arguments {
 
 #[derive(Debug, clap::Subcommand)]
 enum Command {
-    /// Enable the continuous backup, and print the token for `quorate mirror --follow`.
+    /// Enable the continuous backup, and print the token for `quorate log mirror --follow`.
     Enable {
         /// Alert when the backup is this many seconds behind. The initial value is 60.
         #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(3..))]
@@ -42,7 +43,7 @@ pub fn run(Arguments { command, config }: &Arguments) -> anyhow::Result<()> {
     let lists = config.access_lists()?;
     ensure!(
         !lists.is_remote(),
-        "this log is in a bucket, which outlasts the front ends: `quorate mirror --follow` copies it without a token"
+        "this log is in a bucket, which outlasts the front ends: `quorate log mirror --follow` copies it without a token"
     );
     match command {
         Command::Enable { alert_after } => {
@@ -50,8 +51,8 @@ pub fn run(Arguments { command, config }: &Arguments) -> anyhow::Result<()> {
             settings.alert_after_seconds = alert_after.unwrap_or(settings.alert_after_seconds);
             settings.store(&lists.state)?;
             println!("{}", settings.token);
-            eprintln!("Keep this token secret. On another machine, run `quorate mirror DIR --follow --token-file FILE` with it.");
-            eprintln!("Receivers get an alert when the backup is {} seconds behind.", settings.alert_after_seconds);
+            say!("Keep this token secret. On another machine, run `quorate log mirror DIR --follow --token-file FILE` with it.");
+            say!("The alert destinations are notified when the backup is {} seconds behind.", settings.alert_after_seconds);
         }
         Command::Disable => {
             Settings::remove(&lists.state)?;
@@ -81,7 +82,7 @@ pub(super) fn with_access_list<T>(config: &Config, change: Change, command: impl
         _ => Ok(()),
     });
     if let Err(error) = published {
-        eprintln!("warning: a restore could undo the latest changes to alert destinations and invitations: {error:#}");
+        say!("warning: a restore could undo the latest changes to alert destinations and invitations: {error:#}");
     }
     Ok(outcome)
 }

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use std::time::SystemTime;
 
 use anyhow::{Context as _, bail, ensure};
+use quorate_manual::say;
 use quorate_proto::Timestamp;
 
 use super::backup::{Change, with_access_list};
@@ -48,7 +49,7 @@ pub fn run(Arguments { command, config }: &Arguments) -> anyhow::Result<()> {
 
 fn list(all: &[Invited], now: Timestamp) -> anyhow::Result<()> {
     if all.is_empty() {
-        eprintln!("there is no invitation: `quorate-coordinator invite` makes one");
+        say!("there is no invitation: `quorate-coordinator invite` makes one");
     }
     let name = |invited: &Invited| invited.terms.name.clone().unwrap_or_else(|| "-".to_owned());
     let width = all.iter().map(|invited| name(invited).len()).max().unwrap_or_default();

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use std::time::{Duration, SystemTime};
 
 use anyhow::{Context as _, bail, ensure};
+use quorate_manual::say;
 use quorate_proto::Timestamp;
 use quorate_proto::invitation::{Invitation, Token, is_plain_name};
 use serde::Deserialize;
@@ -50,10 +51,10 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let config = load(path)?;
     let invitation = with_access_list(&config, Change::Grants, || invite(&config, arguments))?;
     if host_name(&config).is_none() && config.mesh.as_ref().is_some_and(|mesh| !is_open(mesh, &Paths::new(&config.data_dir))) {
-        eprintln!("no public address of the mesh is known: behind NAT, set `mesh.external` in `{}`, and restart", path.display());
+        say!("no public address of the mesh is known: behind NAT, set `mesh.external` in `{}`, and restart", path.display());
     }
     let days = arguments.days;
-    eprintln!("valid once, for {days} days. Send this line to the new operator, so that nobody else reads it:");
+    say!("valid once, for {days} days. Send this line to the new operator, so that nobody else reads it:");
     println!("quorate-node setup --join {invitation}");
     Ok(())
 }
@@ -97,7 +98,7 @@ fn local_address(config: &Config, paths: &Paths) -> anyhow::Result<String> {
         _ => config.url_of(listen),
     };
     if listen.ip().is_loopback() {
-        eprintln!("only programs on this machine reach {address}: for others, pass --address, or set `address` in the configuration");
+        say!("only programs on this machine reach {address}: for others, pass --address, or set `address` in the configuration");
     }
     Ok(address)
 }

@@ -78,7 +78,8 @@ pub fn run(Arguments { command, config }: &Arguments) -> anyhow::Result<()> {
         }
         Command::List => {
             for publisher in listed()? {
-                let newest = publisher.newest.map_or_else(|| "nothing imported yet".to_owned(), |time| format!("newest file {time}"));
+                let newest =
+                    publisher.newest.map_or_else(|| "nothing imported yet".to_owned(), |time| format!("newest file {}", time.to_minute()));
                 let name = if policy.enrolled().contains(&publisher.operator) {
                     policy.name_of(&publisher.operator)
                 } else {

@@ -32,6 +32,6 @@ pub fn run(Arguments { name, config }: &Arguments) -> anyhow::Result<()> {
     let rest = policy.without_operator(name).with_context(|| format!("removing `{name}` from `{}`", path.display()))?;
     in_force.put(&old, rest.text().as_bytes())?;
     println!("removed `{name}`; now {} of {} must agree", rest.threshold(), rest.size());
-    eprintln!("Its votes no longer count here. Nodes follow by themselves, and consumers with `quorate policy update`.");
+    eprintln!("Its votes no longer count here. Nodes follow by themselves, and consumers with `quorate trust update`.");
     Ok(())
 }

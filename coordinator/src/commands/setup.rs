@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::{Context as _, ensure};
+use quorate_manual::say;
 use quorate_tally::policy::GateRules;
 use quorate_tlog::VerifierKey;
 
@@ -64,7 +65,7 @@ pub struct Arguments {
 pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let path = std::path::absolute(&arguments.config).context("reading --config")?;
     if is_there(&path)? {
-        eprintln!("`{}` is there already, and stays as it is; for another operator, run `quorate-coordinator invite`", path.display());
+        say!("`{}` is there already, and stays as it is; for another operator, run `quorate-coordinator invite`", path.display());
     } else {
         make(&path, arguments).with_context(|| format!("making `{}`", path.display()))?;
         if !arguments.no_invitation {
@@ -80,7 +81,7 @@ fn start(path: &Path) -> anyhow::Result<()> {
         ensure!(started.context("starting systemctl")?.success(), "the service failed: `journalctl --unit quorate-coordinator` says why");
         return Ok(());
     }
-    eprintln!("the coordinator runs here, until you press Ctrl-C; the next time: quorate-coordinator run --config {}", path.display());
+    say!("the coordinator runs here, until you press Ctrl-C; the next time: quorate-coordinator run --config {}", path.display());
     let mut command = Command::new(std::env::current_exe().context("looking for this program")?);
     command.args(["run", "--config"]).arg(path);
     if rustix::process::geteuid().is_root() {
@@ -116,7 +117,7 @@ fn make(path: &Path, arguments: &Arguments) -> anyhow::Result<()> {
     );
     if tls.is_empty() && address.starts_with("https://") && !arguments.listen.ip().is_loopback() {
         let listen = arguments.listen;
-        eprintln!(
+        say!(
             "warning: it serves plain HTTP at {listen}: if the web server with TLS is on this machine, set `listen` to a loopback address"
         );
     }

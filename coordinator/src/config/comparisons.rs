@@ -68,7 +68,7 @@ impl ComparisonsSetting {
         if !is_on {
             tracing::warn!(
                 "source comparisons are not logged, because monitors of an earlier release may read this log and would report them: \
-                 upgrade every `quorate monitor`, then set `comparisons = true` under `[log]`"
+                 upgrade every `quorate log monitor`, then set `comparisons = true` under `[log]`"
             );
         }
         Ok(is_on)

@@ -16,6 +16,7 @@ mod declared;
 mod diff;
 mod dissent;
 mod evidence;
+mod git_links;
 mod home;
 mod incidents;
 mod layout;

@@ -1,4 +1,4 @@
-//! The continuous backup with the real `quorate mirror`: the loss of a disk under load, the alert, and revocations after a restore.
+//! The continuous backup with the real `quorate log mirror`: the loss of a disk under load, the alert, and revocations after a restore.
 #![expect(clippy::unwrap_used, reason = "tests")]
 
 use std::fs;
@@ -26,7 +26,7 @@ struct Machines {
     elsewhere: tempfile::TempDir,
 }
 
-/// A running `quorate mirror --follow`. Killed when dropped.
+/// A running `quorate log mirror --follow`. Killed when dropped.
 struct Follower(Child);
 
 impl Drop for Follower {
@@ -186,7 +186,7 @@ async fn a_dead_backup_raises_an_alert_that_only_the_backup_can_end() {
     let follower = machines.follow();
     await_backup(&running).await;
     let second = machines.mirror(&[]).output().unwrap();
-    assert!(String::from_utf8_lossy(&second.stderr).contains("another `quorate mirror` is writing"));
+    assert!(String::from_utf8_lossy(&second.stderr).contains("another `quorate log mirror` is writing"));
     drop(follower);
     machines.enable(" --alert-after 3");
 

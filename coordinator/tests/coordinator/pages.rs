@@ -194,14 +194,17 @@ async fn the_pages_say_what_happened_and_what_to_do() {
     let bad = artifact("click", "8.2.0", "bad").digest;
     let [hook, native] = ["hook", "native"].map(|name| format!("/artifact/{}", artifact(name, "1.1.0", "").digest));
     for (path, expected) in [
-        (format!("/artifact/{bad}"), &["<title>click 8.2.0 does not match its source", "What to do", "quorate affected --digest"][..]),
+        (
+            format!("/artifact/{bad}"),
+            &["<title>click 8.2.0 does not match its source", "What to do", "quorate incident affected --digest"][..],
+        ),
         (
             hook,
             &[
                 "but it is the first release with an install script",
                 "The cooldown lasts until",
                 "alert(1)&gt; (new): 1 commit",
-                "quorate vouch",
+                "quorate incident vouch",
             ],
         ),
         (native, &["is less verifiable than earlier releases", "machine code: native/lib/&lt;img", "A trust downgrade stays blocked"]),

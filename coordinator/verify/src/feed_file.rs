@@ -30,7 +30,7 @@ pub enum FeedFileError {
     #[error(transparent)]
     Format(#[from] FormatError),
     /// The file is of another kind.
-    #[error("not a feed file, nor results of `quorate-node audit`")]
+    #[error("not a feed file, nor results of `quorate scan --rebuild`")]
     Foreign,
     /// The record with this index exceeds the size limit.
     #[error("record {0} is damaged: it has {1} bytes")]

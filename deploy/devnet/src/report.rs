@@ -98,13 +98,13 @@ pub(crate) async fn until_alert(network: &Network, case: &Case) -> anyhow::Resul
     bail!("no alert about {} after {} s: the log files in the demo's directory show why", case.file, VERDICTS_WITHIN.as_secs())
 }
 
-/// Opens the drill, and waits until `quorate monitor` names the operators that agreed with it. The monitor reads only the log.
+/// Opens the drill, and waits until `quorate log monitor` names the operators that agreed with it. The monitor reads only the log.
 /// Returns whether it names exactly the operator that lies.
 pub(crate) async fn until_drill_names_the_liar(network: &Network) -> anyhow::Result<bool> {
     let Some(drill) = &network.drill else { return Ok(true) };
     let opened = network.open(drill).await?;
     let policy = network.policy.to_str().context("the policy's path is not UTF-8")?;
-    let monitor = ["monitor", "--once", "--format", "json", "--server", &network.address, "--policy", policy];
+    let monitor = ["log", "monitor", "--once", "--format", "json", "--server", &network.address, "--policy", policy];
     let started = Instant::now();
     let named = loop {
         let (code, printed) = process::ask("quorate", &monitor).await?;
@@ -153,9 +153,9 @@ pub(crate) fn print_what_to_try(network: &Network, settings: &Path) {
     eprintln!("  source {}", shell_word(path(settings)));
     eprintln!("  cd {}", shell_word(path(&settings.with_file_name("shop"))));
     eprintln!("  git switch hijacked && quorate scan --since main");
-    eprintln!("  quorate explain {NAME}==1.0.1");
+    eprintln!("  quorate verify --explain {NAME}==1.0.1");
     if let Some(witness) = network.witnesses.first() {
-        eprintln!("  quorate monitor --once --witness {}", witness.url);
+        eprintln!("  quorate log monitor --once --witness {}", witness.url);
     }
 }
 

@@ -72,10 +72,12 @@ export PIP_EXTRA_INDEX_URL={registry}
 # The demo contacts no public git host, and does not ask OSV.
 export QUORATE_GIT_DIRECT=never QUORATE_OSV=off
 
-# `scan` and `diff` read the demo's git host. They run without the network and the policy, as they do after a fresh installation.
+# `scan` and `diff` read the demo's git host. Unless an option needs the network, they run without it, as they do after a fresh installation.
 quorate() {{
-    case ${{1-}} in
-    scan | diff) (unset QUORATE_SERVER QUORATE_POLICY && command quorate "$@" --git-mirror {mirror}) ;;
+    case "$* " in
+    *" --verdicts-only "* | *" --image"* | *" --installed"* | *" --files "*) command quorate "$@" ;;
+    "scan "*--require* | "scan "*--server*) command quorate "$@" --git-mirror {mirror} ;;
+    "scan "* | "diff "*) (unset QUORATE_SERVER QUORATE_POLICY && command quorate "$@" --git-mirror {mirror}) ;;
     *) command quorate "$@" ;;
     esac
 }}

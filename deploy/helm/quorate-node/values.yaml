@@ -96,7 +96,7 @@ frontEnds:
     requests: { cpu: 500m, memory: 512Mi }
     limits: { memory: 2Gi }
 
-# The webhook `quorate admission`, for namespaces with the label `quorate/admission: enabled`. Without `name`, the release has no node.
+# The webhook `quorate gate admission`, for namespaces with the label `quorate/admission: enabled`. Without `name`, the release has no node.
 # The config map RELEASE-admission needs `policy.toml`. docs/images.md
 admission:
   enabled: false

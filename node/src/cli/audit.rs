@@ -45,7 +45,7 @@ use task::Task;
 /// The headings of the help, each with the names of its options. Any other option is listed first.
 const HEADINGS: [(&str, &str); 7] = [
     ("Selecting packages", "actions no-actions against mirror platform python all-files"),
-    ("Accepting findings", "allow-unknown allow-unverified min-age baseline accept-holds no-config"),
+    ("Accepting findings", "allow-unknown allow-unverified min-age baseline accept-holds accept-all no-config"),
     ("Speed and cache", "jobs time-limit all-history cache-limit cache-dir refresh again"),
     ("Attestations and policy", "pack policy results dir"),
     (
@@ -87,7 +87,7 @@ pub(crate) struct Args {
     /// Policy whose advisories and approvals count [default: that of `quorate`, if there is one]
     #[arg(long, value_name = "FILE")]
     policy: Option<PathBuf>,
-    /// File for the rebuild attestations, which others can use with `quorate audit --results`
+    /// File for the rebuild attestations, which others can use with `quorate scan --verdicts-only --results`
     ///
     /// Default: `audit.results` in the directory given by `--dir`.
     #[arg(long, value_name = "FILE")]

@@ -63,7 +63,7 @@ pub(crate) async fn run(args: Args) -> anyhow::Result<ExitCode> {
     let code = answer::exit_code(&answers);
     let text = match args.format {
         Format::Json => serde_json::to_string_pretty(&output::view(&answers, &checkout))? + "\n",
-        Format::Human => output::report(&answers),
+        Format::Human => quorate_manual::wrap::for_stdout(&output::report(&answers)),
     };
     // A reader that leaves early must not turn a refusal into a success.
     match print(&text) {

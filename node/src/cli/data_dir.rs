@@ -9,7 +9,7 @@ use super::setup::places::Places;
 
 #[derive(clap::Args)]
 pub(super) struct DataDir {
-    /// The node's data directory [default: that of the node which `setup` made]
+    /// The node's data directory, or the `--dir` of its `setup` [default: that of the node which `setup` made]
     #[arg(long)]
     dir: Option<PathBuf>,
 }
@@ -17,7 +17,8 @@ pub(super) struct DataDir {
 impl DataDir {
     pub(super) fn path(&self) -> anyhow::Result<PathBuf> {
         if let Some(dir) = &self.dir {
-            return Ok(dir.clone());
+            let is_of_setup = dir.join("node.toml").is_file() && dir.join("data").is_dir();
+            return Ok(if is_of_setup { dir.join("data") } else { dir.clone() });
         }
         let config = Places::configured().ok().context("`setup` has made no node that this user can read: pass --dir DIR, or use sudo")?;
         let dir = Config::load(&config).context("loading the configuration")?.data_dir;

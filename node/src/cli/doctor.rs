@@ -65,6 +65,7 @@ pub(crate) async fn run(args: Args) -> anyhow::Result<ExitCode> {
         Format::Human => doctor::render_human(&findings),
         Format::Json => doctor::render_json(&findings),
     };
+    let text = if format == Format::Human { quorate_manual::wrap::for_stdout(&text) } else { text };
     writeln!(std::io::stdout().lock(), "{}", text.trim_end())?;
     Ok(if doctor::is_ready(&findings) { ExitCode::SUCCESS } else { ExitCode::from(FAILED) })
 }
@@ -86,7 +87,7 @@ fn cloning(source: &SourceConfig) -> Finding {
         weight: Weight::Optional,
         found: source.git_warning().map_or_else(|| Ok("on".to_owned()), Err),
         install: None,
-        why: "holds releases against their repositories, which shows uploads with a stolen token",
+        why: "compares releases with their repositories, which shows uploads with a stolen token",
     }
 }
 
@@ -124,7 +125,7 @@ fn refused(problem: String) -> Finding {
         weight: Weight::Optional,
         found: Err(problem),
         install: None,
-        why: "hands out the addresses of feeds and of Debian's services",
+        why: "provides the URLs of change feeds and of Debian's services",
     }
 }
 

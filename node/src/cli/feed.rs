@@ -35,7 +35,7 @@ pub(crate) fn run(args: &Args) -> anyhow::Result<ExitCode> {
     let mut out = std::io::stdout().lock();
     for entry in &entries {
         match args.format {
-            Format::Human => writeln!(out, "{}", line(entry))?,
+            Format::Human => writeln!(out, "{}", quorate_manual::wrap::for_stdout(&line(entry)))?,
             Format::Json => writeln!(out, "{}", view(entry))?,
         }
     }
@@ -75,7 +75,7 @@ fn line(entry: &EntryStatement) -> String {
         }
     };
     let warning = accusation(entry).map(|headline| format!("  warning: {headline}")).unwrap_or_default();
-    format!("{:>6}  {at}  {says:<20}  {package}  {file}{warning}", entry.position().sequence)
+    format!("{:>6}  {}  {says:<20}  {package}  {file}{warning}", entry.position().sequence, at.to_minute())
 }
 
 /// The headline of a result that speaks against its file.

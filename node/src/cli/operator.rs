@@ -8,6 +8,7 @@ use std::time::{Duration, SystemTime};
 
 use anyhow::Context as _;
 use quorate_durable::{Access, Draft, Flush};
+use quorate_manual::{say, wrap};
 use quorate_node::config::{Config, NodeConfig};
 use quorate_node::daemon::expiry;
 use quorate_node::key;
@@ -114,9 +115,9 @@ fn init(args: &Init) -> anyhow::Result<ExitCode> {
     let mut out = io::stdout().lock();
     match args.format {
         Format::Human => {
-            eprintln!("Wrote the root key of {operator} to `{}`. Anyone who has this key can vote as you.", path.display());
-            eprintln!("If you run nodes, keep the key offline. If you publish with `attest sign`, store it as a secret in your CI.");
-            eprintln!("Add these lines to a policy:");
+            say!("Wrote the root key of {operator} to `{}`. Anyone who has this key can vote as you.", path.display());
+            say!("If you run nodes, keep the key offline. If you publish with `attest sign`, store it as a secret in your CI.");
+            say!("Add these lines to a policy:");
             writeln!(out, "[[operator]]\nname = \"{}\"\nkey = \"{operator}\"", args.name)?;
         }
         Format::Json => {
@@ -147,7 +148,7 @@ fn issue(root: &SecretKey, node: NodeId, days: u32, path: &Path, format: Format)
     write(path, &certificate).with_context(|| format!("writing `{}`", path.display()))?;
     let mut out = io::stdout().lock();
     match format {
-        Format::Human => writeln!(out, "{node} certified by {operator} until {not_after}")?,
+        Format::Human => writeln!(out, "{}", wrap::for_stdout(&format!("{node} certified by {operator} until {}", not_after.to_minute())))?,
         Format::Json => writeln!(out, "{}", view(operator, node, not_after, path))?,
     }
     Ok(ExitCode::SUCCESS)
@@ -185,7 +186,7 @@ fn renew(args: &Renew) -> anyhow::Result<ExitCode> {
     anyhow::ensure!(
         args.days.is_some() || !is_shortened,
         "certificates are prepared until {}: pass --days to replace them",
-        held.not_after()
+        held.not_after().to_minute()
     );
     issue(&root, node, args.days.unwrap_or(CERTIFICATE_DAYS_MAX), &path, args.format)
 }
@@ -196,7 +197,7 @@ fn check(held: &VerifiedCertificate, path: &Path, format: Format, command: &str)
     let mut out = io::stdout().lock();
     match (format, &soon) {
         (Format::Json, _) => writeln!(out, "{}", view(held.operator(), held.node(), held.not_after(), path))?,
-        (Format::Human, None) => writeln!(out, "the certificate ends at {}", held.not_after())?,
+        (Format::Human, None) => writeln!(out, "the certificate ends at {}", held.not_after().to_minute())?,
         (Format::Human, Some(soon)) => writeln!(out, "the certificate {soon}: run `{command}`")?,
     }
     Ok(if soon.is_some() { ExitCode::from(1) } else { ExitCode::SUCCESS })

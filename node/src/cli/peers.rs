@@ -1,10 +1,12 @@
 //! `quorate-node peers` and `quorate-node sync-status`: print what a running node knows about its peers, feeds and logs.
 
+use std::fmt::Write as _;
 use std::io::Write as _;
 use std::path::Path;
 use std::process::ExitCode;
 
 use anyhow::Context as _;
+use quorate_manual::{say, wrap};
 use quorate_node::mesh::status::{self, Log, MeshStatus, Peer};
 use quorate_proto::Timestamp;
 use serde_json::json;
@@ -42,12 +44,12 @@ pub(crate) fn peers(args: &Args) -> anyhow::Result<ExitCode> {
         return Ok(ExitCode::SUCCESS);
     }
     for peer in &status.peers {
-        writeln!(out, "{}", peer_line(peer))?;
+        writeln!(out, "{}", wrap::for_stdout(&peer_line(peer)))?;
     }
     let connected = status.peers.iter().filter(|peer| peer.connection.is_some()).count();
     let banned = status.peers.iter().filter(|peer| peer.banned).count();
     let known = status.peers.len();
-    eprintln!("{known} {}, {connected} connected, {banned} banned; reach: {}", noun(known as u64, "peer", "peers"), status.reach);
+    say!("{known} {}, {connected} connected, {banned} banned; reach: {}", noun(known as u64, "peer", "peers"), status.reach);
     Ok(ExitCode::SUCCESS)
 }
 
@@ -71,31 +73,33 @@ pub(crate) fn sync_status(args: &Args) -> anyhow::Result<ExitCode> {
         writeln!(out, "{view:#}")?;
         return Ok(code(convicted));
     }
+    let mut text = String::new();
     for feed in &status.feeds {
         let missing = feed.told.saturating_sub(feed.held);
         let state = if missing == 0 { "complete".to_owned() } else { format!("{missing} missing") };
-        writeln!(out, "feed  {}  {:>8} {:<7}  {state}", feed.node, feed.held, noun(feed.held, "entry", "entries"))?;
+        writeln!(text, "feed  {}  {:>8} {:<7}  {state}", feed.node, feed.held, noun(feed.held, "entry", "entries"))?;
     }
     for log in &status.logs {
-        writeln!(out, "log   {}", log_line(log))?;
+        writeln!(text, "log   {}", log_line(log))?;
     }
     if let Some(own) = status.own {
         let entries = noun(own.acknowledged, "entry", "entries");
-        writeln!(out, "own   {:>8} {entries} acknowledged, the next to look for in the log is {}", own.acknowledged, own.next)?;
+        writeln!(text, "own   {:>8} {entries} acknowledged, the next to look for in the log is {}", own.acknowledged, own.next)?;
     }
     if let Some(sequence) = missing {
         writeln!(
-            out,
-            "MISSING  own entry {sequence}: acknowledged, and the log has grown without it. Make sure with `quorate monitor --own`, and tell others"
+            text,
+            "MISSING  own entry {sequence}: acknowledged, and the log has grown without it. Make sure with `quorate log monitor --own`, and tell others"
         )?;
     }
     for proof in &status.equivocations {
-        writeln!(out, "TWO HISTORIES  node {}, sequence number {}, of operator {}", proof.node, proof.sequence, proof.operator)?;
+        writeln!(text, "TWO HISTORIES  node {}, sequence number {}, of operator {}", proof.node, proof.sequence, proof.operator)?;
     }
+    write!(out, "{}", wrap::for_stdout(&text))?;
     let (entries, files) = (status.missing(), status.files_wanted);
     let bytes = status.sync_bytes;
     let (entry, file) = (noun(entries, "entry", "entries"), noun(files as u64, "file", "files"));
-    eprintln!("missing: {entries} {entry} and {files} {file}; {} bytes received, {} sent", bytes.received, bytes.sent);
+    say!("missing: {entries} {entry} and {files} {file}; {} bytes received, {} sent", bytes.received, bytes.sent);
     Ok(code(convicted))
 }
 
@@ -123,7 +127,8 @@ fn peer_line(peer: &Peer) -> String {
         None => {
             let dials = noun(peer.failures.into(), "dial", "dials");
             let time = |seconds: u64| Timestamp::from_unix_seconds(seconds.try_into().unwrap_or(i64::MAX));
-            let reached = peer.reached_at.map_or_else(|| "never reached".to_owned(), |at| format!("last reached at {}", time(at)));
+            let reached =
+                peer.reached_at.map_or_else(|| "never reached".to_owned(), |at| format!("last reached at {}", time(at).to_minute()));
             format!("not connected, {reached}, {} failed {dials}", peer.failures)
         }
     };

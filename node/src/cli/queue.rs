@@ -6,7 +6,9 @@ use std::process::ExitCode;
 use std::time::SystemTime;
 
 use anyhow::Context as _;
+use clap::builder::PossibleValuesParser;
 use console::Term;
+use quorate_manual::wrap;
 use quorate_node::feed;
 use quorate_node::queue::{Pending, Queue, State};
 use quorate_proto::Timestamp;
@@ -26,8 +28,8 @@ pub(crate) struct Args {
     data: DataDir,
     /// List only jobs in this state; rejected jobs are hidden by default
     ///
-    /// `building` selects every running job, including source comparisons.
-    #[arg(long, value_parser = State::NAMES)]
+    /// `running` and `building` both select every running job, including source comparisons.
+    #[arg(long, value_parser = PossibleValuesParser::new(State::NAMES.into_iter().chain([label(State::Building.name())])))]
     state: Option<String>,
     /// Output format; JSON has one job per line
     #[arg(long, value_enum, default_value = "human")]
@@ -41,11 +43,11 @@ pub(crate) fn run(args: &Args) -> anyhow::Result<ExitCode> {
     let is_about_rejected = args.state.as_deref() == Some(State::Rejected.name());
     let jobs = if is_about_rejected { &rejected } else { &pending };
     let wanted: Vec<_> = jobs.iter().filter(|job| args.wants(job)).collect();
-    let width = Term::stdout().size_checked().map(|(_, columns)| usize::from(columns));
+    let is_terminal = Term::stdout().is_term();
     let mut out = std::io::stdout().lock();
     for job in &wanted {
         match args.format {
-            Format::Human => writeln!(out, "{}", text(job, now, width))?,
+            Format::Human => writeln!(out, "{}", text(job, now, is_terminal))?,
             Format::Json => writeln!(out, "{}", view(job))?,
         }
     }
@@ -72,7 +74,7 @@ impl Args {
         // A scope of npm is `%40scope` in a package URL, and `@scope` everywhere else.
         let plain = |text: &str| text.to_lowercase().replace("%40", "@");
         let has_name = |name: &String| plain(&name_of(job)).contains(&plain(name));
-        self.name.as_ref().is_none_or(has_name) && self.state.as_ref().is_none_or(|state| state == job.state.name())
+        self.name.as_ref().is_none_or(has_name) && self.state.as_ref().is_none_or(|state| label(state) == label(job.state.name()))
     }
 }
 
@@ -81,8 +83,8 @@ fn name_of(job: &Pending) -> String {
     format!("{}{file}", job.job.package)
 }
 
-/// One line for each job. On a terminal, failures get a line of their own, and each line is made to fit.
-fn text(job: &Pending, now: Timestamp, width: Option<usize>) -> String {
+/// One line for each job. On a terminal, failures get a line of their own.
+fn text(job: &Pending, now: Timestamp, is_terminal: bool) -> String {
     let state = match job.state {
         State::Resting { until } => format!("waiting {}", span(until.unix_seconds().saturating_sub(now.unix_seconds()))),
         state => label(state.name()).to_owned(),
@@ -96,11 +98,8 @@ fn text(job: &Pending, now: Timestamp, width: Option<usize>) -> String {
         }
     });
     let lines = [Some(name_of(job)), failures].into_iter().flatten().map(|line| clean(&line));
-    let (lines, between) = match width {
-        Some(width) => (lines.map(|line| fit(&line, width.saturating_sub(STATE_WIDTH))).collect(), format!("\n{:STATE_WIDTH$}", "")),
-        None => (lines.collect::<Vec<_>>(), "  ".to_owned()),
-    };
-    format!("{state:STATE_WIDTH$}{}", lines.join(&between))
+    let between = if is_terminal { format!("\n{:STATE_WIDTH$}", "") } else { "  ".to_owned() };
+    wrap::for_stdout(&format!("{state:STATE_WIDTH$}{}", lines.collect::<Vec<_>>().join(&between)))
 }
 
 /// Returns the word for a state. A job in the state `building` may be running only a source comparison.
@@ -114,17 +113,6 @@ fn span(seconds: i64) -> String {
         60..6000 => format!("{} min", seconds / 60),
         _ => format!("{} h", (seconds + 1800) / 3600),
     }
-}
-
-/// Leaves out the middle of a line that is too long. The end has the file's name, or the cause of an error.
-fn fit(line: &str, width: usize) -> String {
-    let length = line.chars().count();
-    if length <= width {
-        return line.to_owned();
-    }
-    let kept = width.saturating_sub(1);
-    let begin = line.chars().take(kept / 2);
-    begin.chain(['…']).chain(line.chars().skip(length - kept.div_ceil(2))).collect()
 }
 
 fn summary(jobs: &[&Pending], all: usize) -> String {
@@ -153,17 +141,4 @@ fn view(job: &Pending) -> Value {
         "reason": job.retry.as_ref().map(|retry| &retry.reason),
         "nextAt": next.map(Timestamp::whole_seconds),
     })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::fit;
-
-    #[test]
-    fn a_long_line_keeps_its_begin_and_its_end() {
-        assert_eq!(fit("pkg:pypi/click@8.1.8", 20), "pkg:pypi/click@8.1.8");
-        assert_eq!(fit("pkg:pypi/click@8.1.8", 10), "pkg:…8.1.8");
-        assert_eq!(fit("größer", 5), "gr…er");
-        assert_eq!((fit("ab", 1), fit("ab", 0)), ("…".to_owned(), "…".to_owned()));
-    }
 }

@@ -21,6 +21,7 @@ use std::str::FromStr;
 
 use anyhow::{Context as _, bail, ensure};
 use quorate_engine::resolve::git::Mirror;
+use quorate_manual::say;
 use quorate_node::config::Config;
 use quorate_node::daemon::expiry;
 use quorate_node::network::{self, Known};
@@ -110,7 +111,7 @@ pub(crate) async fn run(args: Args) -> anyhow::Result<ExitCode> {
     }
     let is_ready = examine(&places)?;
     if args.no_start {
-        eprintln!("to start the node, run the same command without --no-start, or: quorate-node run --config {}", path.display());
+        say!("to start the node, run the same command without --no-start, or: quorate-node run --config {}", path.display());
         return Ok(ExitCode::SUCCESS);
     }
     ensure!(is_ready, "this machine cannot rebuild packages yet: install what is missing, and run this command again");
@@ -125,7 +126,7 @@ pub(crate) async fn run(args: Args) -> anyhow::Result<ExitCode> {
     tokio::select! {
         ended = &mut node => return ended,
         // The node does its work without a first vote, too.
-        shown = first => if let Err(error) = shown { eprintln!("error: {error:#}") },
+        shown = first => if let Err(error) = shown { say!("error: {error:#}") },
     }
     node.await
 }
@@ -151,7 +152,7 @@ fn keep(places: &Places, invitation: Option<&Invitation>, allowed: Option<&Allow
         let setting = npm_feed::setting(feed);
         bail!("`{}` is there already: write `{setting}` into its section `[watch.npm]`, and restart the node", path.display());
     }
-    eprintln!("`{}` is there already, and stays as it is", path.display());
+    say!("`{}` is there already, and stays as it is", path.display());
     Ok(())
 }
 
@@ -222,9 +223,9 @@ async fn make(places: &Places, args: &Args, invitation: Option<Invitation>, feed
     let configuration = files::configuration(places, &wishes);
     places.write_missing(&places.config(), configuration.as_bytes(), Owner::Caller)?;
     report_membership(invitation.as_ref(), &name, operator, &allowed)?;
-    eprintln!("node      {node}, configured by {}", places.config().display());
-    eprintln!("root key  {}", root.path.display());
-    eprintln!("          It votes for you. Move it to a place that stays offline: you need it once a month, to renew.");
+    say!("node      {node}, configured by {}", places.config().display());
+    say!("root key  {}", root.path.display());
+    say!("          It votes for you. Move it to a place that stays offline: you need it once a month, to renew.");
     Ok(())
 }
 
@@ -239,17 +240,17 @@ fn refuse_other_policy(path: &Path, invitation: &Invitation) -> anyhow::Result<(
 /// Says what the node takes from the settings files, and stores the part for which `node.toml` has no keys.
 fn keep_company(places: &Places, Stated { company, hosts, .. }: &Stated) -> anyhow::Result<()> {
     for host in hosts {
-        eprintln!("git host  {host}");
+        say!("git host  {host}");
     }
     let registries = company.registries.urls();
     for registry in &registries {
-        eprintln!("registry  {registry}");
+        say!("registry  {registry}");
     }
     if registries.is_empty() && company.private == quorate_lockfile::PrivateScopes::default() {
         return Ok(());
     }
     let path = places.settings.join(company::FILE);
-    eprintln!("private   the node never rebuilds the names in {}; add new ones there too", path.display());
+    say!("private   the node never rebuilds the names in {}; add new ones there too", path.display());
     places.write_missing(&path, company.registries_and_names().as_bytes(), Owner::Caller)
 }
 
@@ -265,14 +266,14 @@ fn with_absolute_directory(mirror: &Mirror) -> io::Result<Mirror> {
 /// Says which network the node is in, and what that network may ask of it.
 fn report_membership(invitation: Option<&Invitation>, name: &str, operator: OperatorId, allowed: &Allowed) -> anyhow::Result<()> {
     if let Some(invitation) = invitation {
-        eprintln!("joined {} as `{name}`", invitation.address);
-        eprintln!("{}", allowed.summary());
+        say!("joined {} as `{name}`", invitation.address);
+        say!("{}", allowed.summary());
     } else {
-        eprintln!("this node is in no network yet. Whoever wants to count its results adds these lines to a policy:");
+        say!("this node is in no network yet. Whoever wants to count its results adds these lines to a policy:");
         print(&enrolment(name, operator))?;
     }
     if allowed.has(PackageType::Maven) {
-        eprintln!("warning: {FOLLOW_WARNING}");
+        say!("warning: {FOLLOW_WARNING}");
     }
     Ok(())
 }
@@ -364,7 +365,7 @@ fn certify(places: &Places, root: &RootKey, node: NodeId) -> anyhow::Result<()> 
 fn examine(places: &Places) -> anyhow::Result<bool> {
     let examined = places.program()?.args(["doctor", "--config"]).arg(places.config()).output().context("starting `doctor`")?;
     for line in String::from_utf8_lossy(&examined.stdout).lines().filter(|line| !line.starts_with("ok ")) {
-        eprintln!("{line}");
+        say!("{line}");
     }
     eprint!("{}", String::from_utf8_lossy(&examined.stderr));
     Ok(examined.status.success())

@@ -27,9 +27,11 @@ pub(crate) struct Status {
 pub(crate) fn run(command: &Command) -> anyhow::Result<ExitCode> {
     let Command::Status(args) = command;
     let dir = args.data.path()?;
+    let is_of_node = ["queue", "watch", "node.key"].iter().any(|name| dir.join(name).exists());
+    anyhow::ensure!(is_of_node, "`{}` has no node's data: pass the node's data directory with --dir", dir.display());
     let status = watch::status(&dir).with_context(|| format!("cannot read the state of the watched registries in `{}`", dir.display()))?;
     let text = match args.format {
-        Format::Human => status.render_human(),
+        Format::Human => quorate_manual::wrap::for_stdout(&status.render_human()),
         Format::Json => status.render_json(),
     };
     writeln!(std::io::stdout().lock(), "{}", text.trim_end())?;

@@ -77,7 +77,7 @@ impl Membership {
             tracing::error!("{}", Problem::Removed);
         }
         if self.is_pinned && known.members().is_some_and(|policy| policy.enrolled() != self.members.enrolled()) {
-            tracing::warn!("the network has other operators than the pinned policy: `quorate policy update` shows the difference");
+            tracing::warn!("the network has other operators than the pinned policy: `quorate trust update` shows the difference");
         }
         let members = known.members().filter(|policy| !self.is_pinned && policy.digest() != self.members.digest());
         let news =

@@ -26,7 +26,7 @@ impl Unknown {
             None => format!("a peer has entry {sequence} of this feed, which is lost here: {digest}"),
             Some(since) => format!(
                 "a peer has another entry {sequence} of this feed: {digest}. Entries from {since} on exist twice, so votes of this \
-                 operator do not count. To cure that, run `quorate declare revocation --node {node} --since {since} --reason \"restored \
+                 operator do not count. To cure that, run `quorate incident declare revocation --node {node} --since {since} --reason \"restored \
                  from an old backup\" --key operator.key`"
             ),
         }

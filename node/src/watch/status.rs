@@ -10,7 +10,7 @@ use quorate_engine::changes::problem::{self, Problem};
 use quorate_engine::doctor::{Finding, Weight};
 use quorate_proto::{Purl, Timestamp};
 use quorate_registries::maven::FOLLOW_WARNING;
-use quorate_report::text::plain;
+use quorate_report::text::{count, plain};
 use serde_json::{Value, json};
 
 use super::actions::RepositoryState;
@@ -151,9 +151,13 @@ impl Status {
         let whole = if registry.is_whole { "the whole registry, and " } else { "" };
         let polled = file.state.feed_problem.as_ref().filter(|problem| !registry.is_whole && file.state.problem.as_ref() != Some(*problem));
         let lines = [
-            Some(format!("follows {whole}{} listed packages", registry.listed)),
+            Some(format!("follows {whole}{}", count(registry.listed, "listed package"))),
             (registry.is_whole && registry.kind == Kind::Maven).then(|| format!("warning: {FOLLOW_WARNING}")),
-            file.state.feed_address.as_ref().zip(file.state.heard_at).map(|(feed, at)| format!("feed {feed}, with news until {at}")),
+            file.state
+                .feed_address
+                .as_ref()
+                .zip(file.state.heard_at)
+                .map(|(feed, at)| format!("feed {feed}, with news until {}", at.to_minute())),
             polled.map(|problem| format!("they are polled, without a feed: {}", problem.words)),
             Some(self.lacking(file)).filter(|lacking| !lacking.is_empty()).as_ref().map(lack),
         ];
@@ -219,7 +223,7 @@ fn describe_repository(text: &mut String, state: &RepositoryState) -> std::fmt::
 }
 
 fn time(at: Option<Timestamp>) -> String {
-    at.map_or_else(|| "never".to_owned(), |at| at.to_string())
+    at.map_or_else(|| "never".to_owned(), Timestamp::to_minute)
 }
 
 fn describe(text: &mut String, file: &StateFile, scope: &[String]) -> std::fmt::Result {
@@ -233,17 +237,17 @@ fn describe(text: &mut String, file: &StateFile, scope: &[String]) -> std::fmt::
     writeln!(
         text,
         "         cursor {cursor}, since {}; {} files queued, {} packages postponed",
-        state.began,
+        state.began.to_minute(),
         state.queued,
         state.owed.len()
     )?;
     writeln!(text, "         last poll {}, last without a problem {}", time(state.polled_at), time(state.succeeded_at))?;
     if let Some(problem) = &state.problem {
-        let hold = problem.not_before.map_or_else(String::new, |at| format!("; not before {at}"));
+        let hold = problem.not_before.map_or_else(String::new, |at| format!("; not before {}", at.to_next_minute()));
         writeln!(text, "         {} failures: {}{hold}", state.failures, problem.words)?;
     }
     for remark in &state.remarks {
-        writeln!(text, "         {}: {}", remark.at, remark.words)?;
+        writeln!(text, "         {}: {}", remark.at.to_minute(), remark.words)?;
     }
     Ok(())
 }

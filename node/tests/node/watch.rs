@@ -97,3 +97,14 @@ fn a_package_in_a_signed_archive_lands_in_the_queue_once_and_an_unsigned_one_nev
     registry.sign("archive@registry.example");
     node.until("the package, when its archive vouches for it", || node.handed_over().len() == 1);
 }
+
+#[test]
+fn the_status_is_read_below_the_directory_of_setup_and_refused_for_any_other_directory() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut status = std::process::Command::new(env!("CARGO_BIN_EXE_quorate-node"));
+    status.args(["watch", "status", "--dir"]).arg(dir.path());
+    assert_eq!(status.output().unwrap().status.code(), Some(2));
+    std::fs::create_dir_all(dir.path().join("data/queue")).unwrap();
+    std::fs::write(dir.path().join("node.toml"), "").unwrap();
+    assert_eq!(status.output().unwrap().status.code(), Some(0));
+}

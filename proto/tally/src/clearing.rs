@@ -237,7 +237,7 @@ impl Proposal {
         let release = artifact.slot.package.to_string();
         let is_plain = release.chars().all(|c| c.is_ascii_alphanumeric() || ":/@.%-_+".contains(c));
         let target = if is_plain && matches!(self, Self::Releases { .. }) { release } else { artifact.digest.to_string() };
-        format!("quorate vouch {target}")
+        format!("quorate incident vouch {target}")
     }
 
     fn releases(items: BTreeSet<&Item>) -> Self {

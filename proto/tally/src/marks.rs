@@ -52,6 +52,17 @@ impl MarkKind {
     /// All kinds.
     pub const ALL: [Self; 5] = [Self::Premature, Self::SecondCommitment, Self::FalseReveal, Self::Open, Self::Drill];
 
+    /// Says what the operator did, in words that follow its name.
+    pub const fn meaning(self) -> &'static str {
+        match self {
+            Self::Premature => "revealed a result before the promised time",
+            Self::SecondCommitment => "committed twice to one task",
+            Self::FalseReveal => "revealed a result that differs from its commitment",
+            Self::Open => "did not reveal a result that it had committed to",
+            Self::Drill => "reported a match in a canary test, whose file is wrong on purpose",
+        }
+    }
+
     /// The kind's name, as in the JSON.
     pub const fn name(self) -> &'static str {
         match self {

@@ -257,7 +257,7 @@ fn by_wait_days(case: FileCase<'_>, tolerance: Tolerance<'_>) -> AgeEffect {
             } else if cooldown.is_some() {
                 AgeEffect::TooYoung(waits::unchecked_remark(passes_from))
             } else {
-                AgeEffect::TooYoung(format!("{since} and passes from {}", waits::minute(passes_from)))
+                AgeEffect::TooYoung(format!("{since} and passes from {}", passes_from.to_next_minute()))
             }
         }
     }

@@ -1,5 +1,5 @@
 //! Known compromises, replayed with harmless packages before nodes that watch them. The tables in `docs/why.md` must say
-//! what the network, its alerts and a gate said.
+//! what the network, its alerts, a gate and a scan said.
 //!
 //! [`attacks`] has the histories.
 
@@ -40,12 +40,13 @@ fn the_table_of_known_compromises_says_what_the_network_said() {
         let expected: &[&str] = if file.file.contains("abi3") { &["unverified"] } else { &["reproduced", "equivalent"] };
         assert!(expected.contains(&said["state"].as_str().unwrap()) && !world.has_alert(file), "{said}");
     }
+    assert_eq!(scan(&world, &honest), "**pass**");
     for (history, scene) in HISTORIES.iter().zip(&mut scenes) {
         scene.project.age = AFTER_GRACE;
         (history.attack)(scene);
     }
     let mut replays: Vec<_> = HISTORIES.iter().zip(scenes).map(|(history, scene)| (history.row, scene.published)).collect();
-    replays.push(("tj-actions/changed-files", vec![move_a_tag_between_two_builds(&world)]));
+    replays.push(("A tag is moved", vec![move_a_tag_between_two_builds(&world)]));
     let verdicts: Vec<Vec<_>> = replays.iter().map(|(_, files)| files.iter().map(|file| world.verdict(file)).collect()).collect();
 
     let (server, policy) = (world.network.address(), world.network.policy());
@@ -56,7 +57,7 @@ fn the_table_of_known_compromises_says_what_the_network_said() {
     for ((row, files), verdicts) in replays.iter().zip(&verdicts) {
         let alert = all(files.iter().map(|file| if world.has_alert(file) { "yes" } else { "no" }.to_owned()));
         let (said, action) = (all(verdicts.iter().map(words)), all(files.iter().map(|file| download(&gate, file))));
-        let cells = format!("| {} | {said} | {alert} | {action} |", files.len());
+        let cells = format!("| {} | {said} | {alert} | {action} | {} |", files.len(), scan(&world, files));
         if !rows.iter().any(|line| line.trim_start_matches(['|', ' ', '[']).starts_with(row) && line.ends_with(&cells)) {
             wrong.push(format!("{row} {cells}"));
             wrong.extend(files.iter().zip(verdicts).map(|(file, said)| format!("    {} {}: {}", file.file, words(said), said["reason"])));
@@ -87,6 +88,20 @@ fn move_a_tag_between_two_builds(world: &World) -> Upload {
     project.tag().unwrap();
     run("quorate-node", &["enqueue", "--dir", text(&world.network.nodes[1].data()), &package]);
     wheel
+}
+
+/// Scans the releases of `files` with default settings, an empty cache and no network. Returns the decisions.
+fn scan(world: &World, files: &[Upload]) -> String {
+    let (upstream, home) = (&world.upstream, tempfile::tempdir().unwrap());
+    let releases: BTreeSet<_> = files.iter().map(|file| file.package.to_string()).collect();
+    let mut command = program("quorate");
+    command.current_dir(&home).env("XDG_CONFIG_HOME", home.path()).args(["scan", "--format=json", "--cache-dir=cache"]).args(&releases);
+    command.args(Kind::ALL.map(|kind| format!("--registry={}={}", kind.name(), upstream.registry(kind, READER))));
+    let output = command.args(["--git-mirror", &upstream.mirror_rule(READER)]).output().unwrap();
+    let report: Value = serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{output:?}"));
+    let packages = report["packages"].as_array().unwrap();
+    assert_eq!(packages.len(), releases.len(), "{report}");
+    all(packages.iter().map(|package| package["status"].as_str().unwrap().replace("pass", "**pass**")))
 }
 
 /// Asks the gate for a file, as a package client does. Returns what the gate did.

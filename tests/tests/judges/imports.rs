@@ -48,7 +48,7 @@ fn a_network_counts_what_another_one_has_reproduced() {
     let arguments = |command: &'static str| [command, "--server", address(&own), "--policy", file.to_str().unwrap()];
     let digest = release.digest().to_string();
     let said = run("quorate", &[&arguments("verify")[..], &[&digest]].concat());
-    assert!(said.contains("other network: identical"), "{said}");
+    assert!(said.contains("other network: reported an exact match"), "{said}");
     let key = fs::read_to_string(network.path("127.0.0.2/log.vkey")).unwrap();
     let with_log = format!("{policy}\n[log]\norigin = \"quorate.example/127.0.0.2\"\nkey = \"{}\"\n", key.trim());
     network.write("policy-of-own.toml", &with_log);

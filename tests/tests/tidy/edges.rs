@@ -63,6 +63,7 @@ pub(crate) const EDGES: &[(&str, &[&str])] = &[
     (
         "quorate-scan",
         &[
+            "quorate-manual",
             "quorate-programs",
             "quorate-publishers",
             "quorate-proto",

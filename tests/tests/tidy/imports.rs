@@ -76,7 +76,10 @@ pub(crate) fn circles(modules: &BTreeMap<ModulePath, String>) -> BTreeSet<(Strin
     let mut edges = BTreeSet::new();
     for (module, code) in modules.iter().filter(|(module, _)| module[0] != "main" && module[0] != "lib") {
         for used in paths_used(module, code) {
-            assert!(modules.contains_key(&used[..1]) && used[0] != "cli", "{module:?} imports {used:?} from the root or cli.rs");
+            assert!(
+                modules.contains_key(&used[..1]) && (used[0] != "cli" || module[0] == "cli"),
+                "{module:?} imports {used:?} from the root or cli.rs"
+            );
             let home = home_of(&used, modules);
             let fork = module.iter().zip(&home).position(|(own, other)| own != other);
             edges.extend(fork.map(|fork| (module[..=fork].join("::"), home[..=fork].join("::"))));

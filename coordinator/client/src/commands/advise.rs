@@ -1,4 +1,4 @@
-//! `quorate advise`: signs one advisory about everything that a question finds.
+//! `quorate incident advise`: signs one advisory about everything that a question finds.
 //!
 //! A signed advisory names one file or one pattern. So that every reader of the log understands it, this command signs one for each
 //! file, and for each release of a list, all with the same id, and `declare retraction --id` takes them back together.
@@ -38,7 +38,7 @@ const SHOWN_MAX: usize = 20;
 /// The arguments of `advise`.
 #[derive(Debug, clap::Args)]
 #[group(skip)]
-#[command(override_usage = "quorate advise [OPTIONS] --id <ID> --reason <TEXT> --key <FILE> <CRITERIA>...")]
+#[command(override_usage = "quorate incident advise [OPTIONS] --id <ID> --reason <TEXT> --key <FILE> <CRITERIA>...")]
 pub(crate) struct Args {
     /// Identifier, such as the number of a public advisory
     #[arg(long)]
@@ -46,7 +46,7 @@ pub(crate) struct Args {
     /// Reason to publish, as a single line
     #[arg(long, value_name = "TEXT")]
     reason: String,
-    /// Your secret key file, as made by `quorate declare key`
+    /// Your secret key file, as made by `quorate incident declare key`
     #[arg(long, value_name = "FILE")]
     key: PathBuf,
     /// Send the advisory without asking
@@ -223,7 +223,7 @@ impl<'a> Draft<'a> {
         }
         let id = plain(&self.args.id);
         format!(
-            "{} sent. To take the advisory back: quorate declare retraction --id '{id}' --reason TEXT --key FILE\n",
+            "{} sent. To take the advisory back: quorate incident declare retraction --id '{id}' --reason TEXT --key FILE\n",
             count(sent.len(), "signed statement")
         )
     }

@@ -1,4 +1,4 @@
-//! `quorate affected`: finds artifacts by what they were built with or from, by whom, or when.
+//! `quorate incident affected`: finds artifacts by what they were built with or from, by whom, or when.
 //!
 //! The coordinator's index says where to look, after [`query`] has made sure that it knows the names. Each row is then
 //! verified by [`proof`], and [`builds`] follows the verified ones from artifact to artifact. A listed artifact is therefore really

@@ -1,4 +1,4 @@
-//! `quorate audit`: checks all packages of dependency files, or those that are installed.
+//! `quorate scan --verdicts-only`: checks all packages of dependency files, or those that are installed.
 
 mod check;
 #[cfg(unix)]
@@ -80,7 +80,7 @@ pub(crate) struct Args {
     /// Your secret key file for --attach
     /// [default: ~/.config/quorate/person.key]
     #[cfg(unix)]
-    #[arg(long, value_name = "FILE", env = "QUORATE_KEY", verbatim_doc_comment)]
+    #[arg(long, value_name = "FILE", env = "QUORATE_KEY")]
     pub(crate) key: Option<PathBuf>,
     /// Check what this package manager has installed. Can be repeated
     #[arg(long, value_enum, value_name = "pip|npm|dpkg", hide_possible_values = true, conflicts_with = "since")]
@@ -191,7 +191,7 @@ impl VerdictSource for Network<'_> {
             if unchecked > 0 && (in_policy || advisories.signed().any(|notice| matches!(notice.scope, Scope::Digest(_)))) {
                 notes.push(format!(
                     "advisories that name a digest were not checked for {unchecked} of the packages, whose SHA-256 is not known: \
-                     `quorate-node audit` and the gate check the bytes"
+                     a full `quorate scan` and the gate check the bytes"
                 ));
             }
             tell(&notes);

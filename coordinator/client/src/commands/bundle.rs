@@ -1,4 +1,4 @@
-//! `quorate bundle`: verifies a verdict and its evidence, and saves them in one file.
+//! `quorate export bundle`: verifies a verdict and its evidence, and saves them in one file.
 
 mod sigstore;
 

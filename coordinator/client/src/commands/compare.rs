@@ -1,4 +1,4 @@
-//! `quorate compare`: compares two files with the same rules as operators.
+//! `quorate diff --files`: compares two files with the same rules as operators.
 //!
 //! File A takes the place of the published file, B that of the rebuilt one. [`survey`] groups the differences,
 //! [`words`] names them, and [`human`], [`view`] and [`page`] print them.

@@ -1,4 +1,4 @@
-//! `quorate declare`: signs a declaration, and submits it to a coordinator. `docs/spec/declarations.md` describes
+//! `quorate incident declare`: signs a declaration, and submits it to a coordinator. `docs/spec/declarations.md` describes
 //! declarations.
 //!
 //! Signing needs no policy, because readers decide whose declarations they

@@ -12,12 +12,13 @@ use crate::output::logging;
 const ABOUT: &str = "\
 Show two releases of a package file by file, with the origin of each change.
 
-Unexplained files come first, then unchecked ones, then those that the release's commit contains.
+Unexplained files come first, then unchecked ones, then those that the release's commit contains. \
 Minified JavaScript is formatted first. No code of the package runs.
 
 Examples:
   quorate diff npm:zod 4.1.0 4.1.1   two versions
-  quorate diff pypi:click 8.1.8      one version, compared with the previous release";
+  quorate diff pypi:click 8.1.8      one version, and the release before it
+  quorate diff --files a.whl b.whl   two files on disk";
 
 #[derive(Debug, clap::Args)]
 #[command(before_help = ABOUT, help_template = "{before-help}{usage-heading} {usage}\n\n{all-args}")]

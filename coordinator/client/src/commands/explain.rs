@@ -1,4 +1,4 @@
-//! `quorate explain`: shows what each operator found, what differs, and what is missing for a verdict.
+//! `quorate verify --explain`: shows what each operator found, what differs, and what is missing for a verdict.
 
 mod changes;
 mod comparisons;
@@ -24,10 +24,11 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use super::affected::proof::{changes_of, report_of};
-use crate::input::target::{TARGETS, Target, find_all};
+use crate::input::target::{Target, find_all};
 use crate::output::answer::Answer;
 use crate::output::exit::Exit;
 use crate::output::format::Format;
+use crate::output::render;
 use crate::output::view::{ArtifactView, ReportView, json_answer};
 use changes::{Diffs, SharedChange};
 use comparisons::ComparisonsView;
@@ -38,14 +39,6 @@ const REPORTS_MAX: usize = 8;
 
 /// Reports of differences by digest.
 type Reports = BTreeMap<Digest, ReportFile>;
-
-/// `explain`.
-#[derive(Debug, clap::Args)]
-#[command(group = clap::ArgGroup::new("about").required(true))]
-pub(crate) struct Args {
-    #[arg(value_name = "FILE|PURL|DIGEST", group = "about", help = TARGETS)]
-    pub(crate) targets: Vec<Target>,
-}
 
 /// The JSON answer.
 #[derive(Debug, Serialize)]
@@ -131,8 +124,10 @@ pub(crate) async fn run(session: &Session, targets: &[Target], format: Format, p
     let stdout = match format {
         Format::Human => {
             explanations.sort_by_key(|explanation| Reverse(explanation.assessment.disposition));
-            let texts = explanations.iter().map(|explanation| human::text(explanation, paint));
-            texts.chain(compared.iter().map(|file| comparisons::text(file, paint))).collect::<Vec<_>>().join("\n")
+            let is_explained = |file: &_| explanations.iter().any(|one| one.assessment.verdict.artifact == *file);
+            let only_compared = compared.iter().filter(|file| !is_explained(&file.verdict.artifact));
+            let texts = explanations.iter().map(|explanation| human::text(explanation, &compared, paint));
+            render::entries(texts.chain(only_compared.map(|file| comparisons::text(file, paint))), paint)
         }
         Format::Json => {
             let report = ReportView { policy: session.trust.policy.digest(), artifacts: explanations, notes: &found.notes };

@@ -1,5 +1,6 @@
 //! `quorate gate`: runs the proxy of [`quorate_gate`] between package clients and their registries.
 
+pub(crate) mod admission;
 pub(crate) mod doctor;
 pub(crate) mod run;
 pub(crate) mod setup;
@@ -36,6 +37,12 @@ pub(crate) struct Args {
     pub(crate) serve: Serve,
 }
 
+impl Args {
+    pub(crate) fn of(command: Command) -> Self {
+        Self { command: Some(command), serve: clap::Parser::parse_from(["gate"]) }
+    }
+}
+
 /// What to do instead of running the gate.
 #[derive(Debug, clap::Subcommand)]
 pub(crate) enum Command {
@@ -45,10 +52,12 @@ pub(crate) enum Command {
     Doctor(doctor::Args),
     /// Run one command through the gate, and change no setting
     Run(run::Args),
+    /// Run a Kubernetes webhook that admits only the images that your policy allows
+    Admission(Box<admission::Args>),
 }
 
 /// The arguments of `quorate gate`.
-#[derive(Debug, clap::Args)]
+#[derive(Debug, clap::Parser)]
 pub(crate) struct Serve {
     /// Where to listen for package clients
     #[arg(long, value_name = "IP:PORT", default_value = "127.0.0.1:8620")]
@@ -153,7 +162,7 @@ fn greeting(address: &str, rules: &GateRules, upstreams: &upstreams::Discovery) 
     }
     let now = quorate_proto::Timestamp::from(std::time::SystemTime::now());
     for expired in rules.exception.iter().filter(|exception| exception.until < now) {
-        let _ = writeln!(text, "The exception for {} ended at {}.", expired.package, expired.until);
+        let _ = writeln!(text, "The exception for {} ended at {}.", expired.package, expired.until.to_minute());
     }
     text + "Point your package clients at it with `quorate gate setup all`.\n"
 }

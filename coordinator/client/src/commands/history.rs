@@ -1,4 +1,4 @@
-//! `quorate history`: how the verdicts on a package or file changed, read from the log.
+//! `quorate log history`: how the verdicts on a package or file changed, read from the log.
 //!
 //! [`causes`] asks the coordinator which entries may have changed a verdict. [`proven`] reads the log around them, and proves
 //! what it reads. A verdict that is listed was therefore shown to everybody. With `--all` the whole log is read, and none can be
@@ -26,6 +26,7 @@ use crate::output::answer::Answer;
 use crate::output::exit::Exit;
 use crate::output::format::Format;
 use crate::output::progress::progress;
+use crate::output::render;
 use crate::output::view::json_answer;
 use proven::ProvenLog;
 
@@ -112,7 +113,7 @@ pub(crate) async fn run(session: &Session, args: &Args, format: Format, paint: P
         exit = exit.max(Exit::NotEnoughEvidence);
     }
     let stdout = match format {
-        Format::Human => human(session, &histories, paint),
+        Format::Human => human(session, &known, &histories, paint),
         Format::Json => json_answer(
             "history",
             exit,
@@ -174,10 +175,15 @@ impl<'a> ArtifactView<'a> {
     }
 }
 
-fn human(session: &Session, histories: &BTreeMap<&ArtifactId, Verdicts>, paint: Paint) -> String {
+fn human(
+    session: &Session,
+    known: &BTreeMap<ArtifactId, &Assessment>,
+    histories: &BTreeMap<&ArtifactId, Verdicts>,
+    paint: Paint,
+) -> String {
     let mut text = String::new();
     for (artifact, verdicts) in histories {
-        let _ = writeln!(text, "{} of {}, {}", artifact.slot.file, artifact.slot.package, artifact.digest);
+        text += &render::artifact_heading(known[*artifact].disposition, artifact, paint);
         for (index, VerdictSummary { time_verified, verdict, .. }) in verdicts {
             let tone = match session.trust.policy.consequence(verdict) {
                 Consequence::Allow => Tone::Good,
@@ -186,7 +192,7 @@ fn human(session: &Session, histories: &BTreeMap<&ArtifactId, Verdicts>, paint: 
             };
             let names: Vec<_> = std::iter::once(verdict.state.name()).chain(verdict.flags.iter().map(|flag| flag.name())).collect();
             let state = paint.tone(tone, &names.join(", "));
-            let _ = writeln!(text, "  {time_verified}  {state}: {}, log index {index}", plain(&verdict.reason()));
+            let _ = writeln!(text, "  {}  {state}: {}, log index {index}", time_verified.to_minute(), plain(&verdict.reason()));
         }
         let _ = writeln!(text, "  {}", count(verdicts.len(), "logged verdict"));
     }

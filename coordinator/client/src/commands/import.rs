@@ -1,4 +1,4 @@
-//! `quorate import`: brings what rebuilders outside of this network have signed into a coordinator's log.
+//! `quorate log import`: brings what rebuilders outside of this network have signed into a coordinator's log.
 //!
 //! The coordinator's policy says which rebuilders count. Each attestation has its rebuilder's own signature, which is verified here
 //! before it is sent, and by everybody who reads the log. So nobody has to trust whoever runs this command.

@@ -35,16 +35,8 @@ use crate::output::view::json_answer;
 use record::{Count, Record};
 use standing::{Decision, Standing};
 
-/// The arguments of `incident`.
-#[derive(Debug, clap::Args)]
-#[group(skip)]
-pub(crate) struct Args {
-    #[command(subcommand)]
-    command: Command,
-}
-
 #[derive(Debug, clap::Subcommand)]
-enum Command {
+pub(crate) enum Command {
     /// Run a search as `affected` does, and save a report and proofs in a new directory
     New(Box<New>),
     /// Repeat the search of an incident, and update its report
@@ -56,7 +48,7 @@ enum Command {
 #[group(skip)]
 #[command(mut_arg("advisory", |arg| arg.help("Advisory of the incident. Alone, it also says what is affected")))]
 #[command(override_usage = "quorate incident new [OPTIONS] <NAME> <CRITERIA>...")]
-struct New {
+pub(crate) struct New {
     /// Directory to create, which also names the incident
     #[arg(value_name = "NAME")]
     folder: PathBuf,
@@ -67,11 +59,11 @@ struct New {
 /// `incident update`.
 #[derive(Debug, clap::Args)]
 #[group(skip)]
-struct Update {
+pub(crate) struct Update {
     /// Directory of the incident
     #[arg(value_name = "NAME")]
     folder: PathBuf,
-    /// Identifier of the advisory, as in `quorate advise --id`
+    /// Identifier of the advisory, as in `quorate incident advise --id`
     #[arg(long, value_name = "ID")]
     advisory: Option<String>,
     /// Track this rebuild request too. Can be repeated
@@ -110,8 +102,8 @@ struct Report<'a> {
 }
 
 /// Creates or updates a folder.
-pub(crate) async fn run(session: &Session, args: &Args, format: Format, paint: Paint) -> anyhow::Result<Answer> {
-    let (folder, mut record) = match &args.command {
+pub(crate) async fn run(session: &Session, command: &Command, format: Format, paint: Paint) -> anyhow::Result<Answer> {
+    let (folder, mut record) = match command {
         Command::New(new) => {
             let New { folder, question } = &**new;
             folder::refuse_used(folder)?;

@@ -1,4 +1,4 @@
-//! `quorate mirror`: copies a log to a folder, or checks the copy.
+//! `quorate log mirror`: copies a log to a folder, or checks the copy.
 //!
 //! The copy has the same files as the log, so any static web server can serve it. Each run first checks the existing
 //! copy, and adds entries only if they continue it. New entries are written first, then tiles, then the checkpoint.
@@ -97,7 +97,7 @@ pub(crate) async fn run(session: &Session, args: &Args, format: Format) -> anyho
         view.find(error.to_string());
     }
     if held.tree.size() > checkpoint.size() {
-        view.find(format!("the coordinator serves an older log of size {}. To see whether it is the same log, run `quorate monitor --view` with the mirror's checkpoint", checkpoint.size()));
+        view.find(format!("the coordinator serves an older log of size {}. To see whether it is the same log, run `quorate log monitor --view` with the mirror's checkpoint", checkpoint.size()));
     }
     // With any finding the copy stays as it is: it may be the evidence that the log has changed.
     if view.findings.is_empty() {

@@ -1,4 +1,4 @@
-//! `quorate monitor`: audits a log.
+//! `quorate log monitor`: audits a log.
 //!
 //! Each pass reads the new entries, recomputes every verdict, and compares the log's checkpoint with those that other
 //! people were shown. The log's key comes from the user's policy. If the log has shown two histories, the proof is
@@ -62,7 +62,7 @@ pub(crate) struct Args {
     pub(crate) witness: Vec<String>,
     /// Check that all of your node's attestations are logged. Pass its journal,
     /// or its key to find gaps only. Can be repeated
-    #[arg(long, value_name = "JOURNAL|NODE", verbatim_doc_comment)]
+    #[arg(long, value_name = "JOURNAL|NODE")]
     pub(crate) own: Vec<OwnResults>,
     /// Read the transparency log from this mirror instead of a server
     #[arg(long, value_name = "DIR")]

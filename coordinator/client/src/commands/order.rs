@@ -1,4 +1,4 @@
-//! `quorate order`: asks nodes to rebuild releases now, and shows how they follow. `docs/spec/orders.md` describes orders.
+//! `quorate incident order`: asks nodes to rebuild releases now, and shows how they follow. `docs/spec/orders.md` describes orders.
 
 mod status;
 
@@ -31,18 +31,19 @@ use crate::output::view::json_answer;
 /// Releases that people see before they agree. The others are counted.
 const SHOWN_MAX: usize = 20;
 
-/// Ends `quorate order --help`.
+/// Ends `quorate incident order --help`.
 const EXAMPLES: &str = "\
-A node follows a rebuild request if its policy lists your key with `may = [\"order\"]`.
-`quorate declare key FILE` makes a key.
-With `--without`, `--commit` or `--newest-tools`, a node builds only what it has reproduced before,
+A node follows a rebuild request if its policy lists your key with `may = [\"order\"]`. \
+`quorate incident declare key FILE` makes a key.
+
+With `--without`, `--commit` or `--newest-tools`, a node builds only what it has reproduced before, \
 and signs an attestation only if the new build matches the published file too.
 
 Examples:
-  quorate order click==8.1.8 --key team.key --reason 'flit-core 3.10.1 has a backdoor'
-  quorate order --key team.key --reason 'flit-core 3.10.1 has a backdoor' \\
+  quorate incident order click==8.1.8 --key team.key --reason 'backdoored tool'
+  quorate incident order --key team.key --reason 'backdoored tool' \\
     --affected --tool flit-core==3.10.1
-  quorate order status";
+  quorate incident order status";
 
 /// The arguments of `order`.
 #[derive(Debug, clap::Args)]
@@ -90,7 +91,7 @@ struct New {
     /// Send the rebuild request without asking
     #[arg(short, long)]
     yes: bool,
-    /// Rebuild what `quorate affected` would find; must come last
+    /// Rebuild what `quorate incident affected` would find; must come last
     #[arg(long, value_name = "CRITERIA", num_args = 1.., allow_hyphen_values = true, conflicts_with = "releases")]
     affected: Vec<String>,
 }
@@ -170,7 +171,7 @@ impl New {
         let mut text = format!("rebuilds of {}\n", count(releases.len(), "release"));
         line(&mut text, "reason", &plain(&self.reason));
         if let Some(Order { until, again, way, .. }) = signed.first().map(VerifiedOrder::order) {
-            line(&mut text, "until", &until.to_string());
+            line(&mut text, "until", &until.to_minute());
             let nodes = match (way.is_usual(), again) {
                 (false, _) => "those that have reproduced the file",
                 (true, true) => "all, also those with a result",
@@ -218,7 +219,7 @@ fn answer(ordered: &str, sent: &[VerifiedOrder], releases: &[Purl], notes: Vec<S
             for order in sent {
                 line(&mut text, "order", &order.digest().to_string());
             }
-            line(&mut text, "follow", "quorate order status");
+            line(&mut text, "follow", "quorate incident order status");
             text
         }
     };

@@ -1,4 +1,4 @@
-//! `quorate pack`: signs the verdicts on many files, for use without a server.
+//! `quorate export pack`: signs the verdicts on many files, for use without a server.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
@@ -44,7 +44,7 @@ pub(crate) struct Args {
     /// Lock files whose packages to include [default: every file with a verdict]
     #[arg(value_name = "FILE")]
     pub(crate) files: Vec<PathBuf>,
-    /// Your secret key file, as made by `quorate declare key`
+    /// Your secret key file, as made by `quorate incident declare key`
     #[arg(long, value_name = "FILE")]
     pub(crate) key: PathBuf,
     /// Path of the new offline verdict database

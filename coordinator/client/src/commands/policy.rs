@@ -1,4 +1,4 @@
-//! `quorate policy`: analyses the user's policy, explains its verdicts, and exports its log and the log's key.
+//! Writes and analyses the user's policy, explains its verdicts, and exports its log and the log's key.
 
 pub(crate) mod check;
 pub(crate) mod doctor;
@@ -10,26 +10,17 @@ pub(crate) mod update;
 
 use std::path::PathBuf;
 
-use super::verify;
-
-/// `policy`.
 #[derive(Debug, clap::Subcommand)]
 pub(crate) enum PolicyCommand {
-    /// List the smallest groups of operators that could fake or block a verdict
-    Doctor,
-    /// Show step by step how your policy reaches its verdict on an artifact
-    Check(Box<verify::Args>),
-    /// Export the policy's transparency log and witnesses in the C2SP tlog-policy format
-    Tlog(Export),
-    /// Export the transparency log's public key as PEM, for tools that verify signatures
-    Key(Export),
     /// Write a first policy: the coordinator's, or one with operators that you name
     Init(init::Args),
     /// Adopt the coordinator's operators or Sigstore's trust roots, after you confirm
     Update(update::Args),
+    /// List the smallest groups of operators that could fake or block a verdict
+    Doctor,
 }
 
-/// `policy tlog` and `policy key`.
+/// `export tlog-policy` and `export log-key`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Export {
     /// Write to this file [default: stdout]

@@ -6,27 +6,32 @@ use std::num::NonZeroUsize;
 use clap::ArgGroup;
 use quorate_proto::OperatorId;
 use quorate_publishers::FolderUrl;
-use quorate_report::text::{count, day_and_minute};
+use quorate_report::text::count;
 use quorate_scan::trust::{self, Publisher, SettingsFile, TrustSettings};
 use serde::Serialize;
 
+use super::policy::PolicyCommand;
 use crate::output::answer::Answer;
 use crate::output::exit::Exit;
 use crate::output::format::Format;
 use crate::output::view::json_answer;
 
 const EXAMPLES: &str = "\
-The settings are stored in the project's quorate.toml.
+The commands manage your policy, which names a network's operators. Without a command, `trust` manages the teams that publish \
+their rebuilds as files, and stores them in the project's quorate.toml.
 
 Examples:
+  quorate trust init --server https://quorate.example
   quorate trust https://acme.example/quorate/ --key ed25519:... --name acme
   quorate trust                  list the publishers
   quorate trust --threshold 3    require three of them to agree
   quorate trust --remove acme";
 
-#[derive(Debug, clap::Args)]
-#[command(after_help = EXAMPLES, group = ArgGroup::new("change").args(["url", "remove"]))]
+#[derive(Debug, Default, clap::Args)]
+#[command(args_conflicts_with_subcommands = true, after_help = EXAMPLES, group = ArgGroup::new("change").args(["url", "remove"]))]
 pub(crate) struct Args {
+    #[command(subcommand)]
+    pub(crate) policy_command: Option<PolicyCommand>,
     /// URL of the directory in which a team publishes its attestations
     #[arg(requires = "key")]
     url: Option<FolderUrl>,
@@ -45,6 +50,12 @@ pub(crate) struct Args {
     /// Stop trusting the publisher with this name
     #[arg(long, value_name = "NAME", conflicts_with_all = ["key", "name", "group"])]
     remove: Option<String>,
+}
+
+impl Args {
+    pub(crate) fn of(command: PolicyCommand) -> Self {
+        Self { policy_command: Some(command), ..Self::default() }
+    }
 }
 
 /// The settings after the command.
@@ -72,7 +83,7 @@ pub(crate) async fn run(args: &Args, format: Format) -> anyhow::Result<Answer> {
         file.add(&publisher)?;
         let publication = trust::check(&publisher).await?;
         let attestations = count(publication.results().count(), "attestation");
-        let signed = day_and_minute(publication.signed_at());
+        let signed = publication.signed_at().to_minute();
         let _ = writeln!(changes, "Added {}. Its file has {attestations}, and was signed on {signed}.", publisher.name);
     }
     if !changes.is_empty() {

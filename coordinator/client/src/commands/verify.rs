@@ -18,10 +18,14 @@ use crate::output::render;
 use crate::output::view::{ArtifactView, ReportView, json_answer};
 
 /// `verify`.
-#[derive(Debug, clap::Args)]
+#[derive(Debug, Default, clap::Args)]
 pub(crate) struct Args {
     #[arg(value_name = "FILE|PURL|DIGEST", required_unless_present = "bundle", help = TARGETS)]
     pub(crate) targets: Vec<Target>,
+    /// Also show the code to review and each operator's finding, or with `=policy`, each step of your policy
+    #[arg(long, value_enum, value_name = "policy", hide_possible_values = true)]
+    #[arg(num_args = 0..=1, require_equals = true, default_missing_value = "evidence")]
+    pub(crate) explain: Option<Explain>,
     /// Read the evidence from this bundle instead of a server
     #[arg(long, value_name = "BUNDLE")]
     pub(crate) bundle: Option<PathBuf>,
@@ -33,6 +37,13 @@ pub(crate) struct Args {
     pub(crate) as_of: Option<Moment>,
 }
 
+/// What `--explain` adds to the verdict.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
+pub(crate) enum Explain {
+    Evidence,
+    Policy,
+}
+
 /// Prints the assessments.
 pub(crate) fn answer(trust: &Trust, found: Found, format: Format, paint: Paint) -> Answer {
     let exit = Exit::from(found.disposition());
@@ -41,7 +52,7 @@ pub(crate) fn answer(trust: &Trust, found: Found, format: Format, paint: Paint) 
             let mut files: Vec<_> = found.assessments.iter().collect();
             files.sort_by_key(|file| Reverse(file.disposition));
             let texts = files.into_iter().map(|file| render::verdict(file, paint) + &render::what_to_do(file, None, paint));
-            texts.collect::<Vec<_>>().join("\n")
+            render::entries(texts, paint)
         }
         Format::Json => json_answer(
             "verify",

@@ -1,4 +1,4 @@
-//! `quorate vouch`: shows what keeps a release from passing, and signs that it is harmless in all releases of the package.
+//! `quorate incident vouch`: shows what keeps a release from passing, and signs that it is harmless in all releases of the package.
 //!
 //! The tally proposes what to sign, from verified results under the user's policy. So the user types no digest.
 
@@ -42,9 +42,9 @@ pub(crate) struct Args {
     /// Reason to publish, as a single line
     #[arg(long, value_name = "TEXT", default_value = "reviewed")]
     reason: String,
-    /// Your secret key file, as made by `quorate declare key`
+    /// Your secret key file, as made by `quorate incident declare key`
     /// [default: ~/.config/quorate/person.key]
-    #[arg(long, value_name = "FILE", env = "QUORATE_KEY", verbatim_doc_comment)]
+    #[arg(long, value_name = "FILE", env = "QUORATE_KEY")]
     key: Option<PathBuf>,
     /// Identifier [default: the release's name and version]
     #[arg(long)]
@@ -58,7 +58,7 @@ pub(crate) struct Args {
     /// Print the approval as an entry for your own policy, without signing it
     #[arg(long)]
     entry: bool,
-    /// With --entry: read these attestations from `quorate-node audit`, offline
+    /// With --entry: read these attestations from `quorate scan --rebuild`, offline
     #[arg(long, value_name = "FILE", requires = "entry")]
     pub(crate) results: Vec<PathBuf>,
     /// Withdraw your approvals of this release, or of a whole package
@@ -198,8 +198,10 @@ fn only_release<'a>(proposed: &[(&'a Assessment, Proposal)]) -> anyhow::Result<O
 /// Says why no vouch helps a file in this state.
 fn hopeless(state: Option<quorate_tally::State>) -> String {
     match state {
-        Some(state) if !state.is_undecided() => format!("no approval can change that the file is `{state}`: see `quorate explain`"),
-        _ => "too few operators have examined this release, so there is no difference to clear: see `quorate explain`".to_owned(),
+        Some(state) if !state.is_undecided() => {
+            format!("no approval can change that the file is `{state}`: see `quorate verify --explain`")
+        }
+        _ => "too few operators have examined this release, so there is no difference to clear: see `quorate verify --explain`".to_owned(),
     }
 }
 

@@ -1,4 +1,4 @@
-//! `quorate watch`: prints new verdicts as they come.
+//! `quorate log watch`: prints new verdicts as they come.
 //!
 //! The coordinator only says that there is a new verdict on a file. What is printed is computed here, from the evidence and under the
 //! user's policy, as `verify` does it.
@@ -41,7 +41,7 @@ const SHOWN_MAX: usize = 20_000;
 pub(crate) struct Args {
     /// Lock files, workflows or SBOMs: watch their packages, in all versions
     /// [default: every package]
-    #[arg(value_name = "FILE", verbatim_doc_comment)]
+    #[arg(value_name = "FILE")]
     files: Vec<PathBuf>,
     /// Watch this package too, such as `pkg:npm/*`. Can be repeated
     #[arg(long, value_name = "PACKAGE", value_parser = crate::input::value::pattern)]
@@ -54,7 +54,7 @@ pub(crate) struct Args {
     early: bool,
     /// Start after this transparency log entry, such as your last `logIndex`
     /// [default: now]
-    #[arg(long, value_name = "INDEX", verbatim_doc_comment)]
+    #[arg(long, value_name = "INDEX")]
     after: Option<u64>,
     /// Print the URLs of the Atom feeds for these packages, and exit
     #[arg(long)]

@@ -1,4 +1,4 @@
-//! `quorate what-if`: shows which verdicts would change without some results, or under another policy.
+//! `quorate incident what-if`: shows which verdicts would change without some results, or under another policy.
 //!
 //! The evidence is fetched once and assessed under both policies. A removed operator still counts towards the total, as
 //! if it had never published a result.
@@ -27,7 +27,7 @@ use crate::output::answer::Answer;
 use crate::output::exit::Exit;
 use crate::output::format::Format;
 use crate::output::progress::try_map;
-use crate::output::render::lines;
+use crate::output::render::line;
 use crate::output::view::json_answer;
 use ignored::{FeedCursor, Ignored};
 
@@ -55,7 +55,7 @@ pub(crate) struct Args {
     pub(crate) without_environment: Vec<Digest>,
     /// Your current policy
     /// [default: the usual one, or with --without that of --policy]
-    #[arg(long, value_name = "FILE", verbatim_doc_comment)]
+    #[arg(long, value_name = "FILE")]
     pub(crate) base: Option<PathBuf>,
 }
 
@@ -220,8 +220,8 @@ fn human(changes: &[Change], looked_at: usize, unchecked: usize, paint: Paint) -
         let after = Decision::from(then.outcome);
         let head = format!("{} -> {}", before.label(), after.label());
         let _ = writeln!(text, "{}  {} of {}", paint.tone(after.tone(), &head), artifact.slot.file, artifact.slot.package);
-        lines(&mut text, "today", &format!("{}: {}", today.state, plain(&today.reason)));
-        lines(&mut text, "then", &format!("{}: {}", then.state, plain(&then.reason)));
+        line(&mut text, "today", &format!("{}: {}", today.state, plain(&today.reason)));
+        line(&mut text, "then", &format!("{}: {}", then.state, plain(&then.reason)));
     }
     let lost = changes.iter().filter(|change| change.today.outcome == Disposition::Met && change.then.outcome != Disposition::Met);
     let won = changes.iter().filter(|change| change.today.outcome != Disposition::Met && change.then.outcome == Disposition::Met);

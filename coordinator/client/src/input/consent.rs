@@ -7,7 +7,7 @@ use anyhow::Context as _;
 /// Shows what would be sent, and asks on a terminal. Elsewhere nobody can answer, which means no. All of it goes to stderr, because
 /// stdout may be read by a program.
 pub(crate) fn agreed(draft: &str) -> anyhow::Result<bool> {
-    eprint!("{draft}");
+    eprint!("{}", quorate_manual::wrap::for_stderr(draft));
     if !std::io::stdin().is_terminal() || !std::io::stderr().is_terminal() {
         return Ok(false);
     }

@@ -1,4 +1,4 @@
-//! The criteria of `quorate affected`, and whether a result matches them. Pure.
+//! The criteria of `quorate incident affected`, and whether a result matches them. Pure.
 
 mod difference;
 

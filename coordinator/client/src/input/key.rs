@@ -14,7 +14,7 @@ const PREFIX: &str = "ed25519-seed:";
 
 /// What to do if [`own`] finds no key.
 pub(crate) const NONE_FOUND: &str =
-    "no key was found: pass --key FILE, set QUORATE_KEY, or make one with `quorate declare key ~/.config/quorate/person.key`";
+    "no key was found: pass --key FILE, set QUORATE_KEY, or make one with `quorate incident declare key ~/.config/quorate/person.key`";
 
 /// The key in the named file, else the one in the user's folder.
 pub(crate) fn own(named: Option<&Path>) -> anyhow::Result<Option<SecretKey>> {

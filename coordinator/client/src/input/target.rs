@@ -89,7 +89,7 @@ impl Target {
         let Self::File(path) = self else { return None };
         let shown = path.display();
         quorate_projects::is_dependency_file(path).then(|| {
-            format!("`{shown}` was looked up as a published file. To check the packages that it names, run `quorate audit {shown}`")
+            format!("`{shown}` was looked up as a published file. To check the packages that it names, run `quorate scan {shown}`")
         })
     }
 
@@ -111,7 +111,7 @@ fn digest_of_file(path: &Path) -> anyhow::Result<Digest> {
     hash(path).map_err(|error| {
         let is_name = error.kind() == io::ErrorKind::NotFound && path.extension().is_none() && path.components().count() == 1;
         let package = if is_name { format!(". A package is written like `pypi:{shown}` or `{shown}==1.0`") } else { String::new() };
-        let folder = if path.is_dir() { format!(". To check a project, run `quorate audit {shown}`") } else { String::new() };
+        let folder = if path.is_dir() { format!(". To check a project, run `quorate scan {shown}`") } else { String::new() };
         anyhow::anyhow!("reading `{shown}`: {error}{package}{folder}")
     })
 }

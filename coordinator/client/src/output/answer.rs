@@ -2,6 +2,7 @@
 
 use std::io::{self, Write as _};
 
+use quorate_manual::wrap;
 use quorate_report::text::visible;
 use quorate_verify::trust::TrustError;
 
@@ -19,10 +20,16 @@ pub(crate) struct Answer {
 }
 
 impl Answer {
+    /// Wraps the data at the terminal's width.
+    pub(crate) fn wrapped(self) -> Self {
+        Self { stdout: wrap::for_stdout(&self.stdout), ..self }
+    }
+
     /// Prints the answer. If the reader closes the pipe early (`| head`), the exit code stays the same.
     pub(crate) fn print(&self) -> Exit {
         for note in &self.notes {
-            say(&format!("note: {}", visible(note)));
+            let label = if note.starts_with("warning: ") { "" } else { "note: " };
+            say(&format!("{label}{}", visible(note)));
         }
         let mut stdout = io::stdout().lock();
         match stdout.write_all(self.stdout.as_bytes()).and_then(|()| stdout.flush()) {
@@ -51,5 +58,5 @@ pub(crate) fn report(error: &anyhow::Error, hint: Option<&str>) {
 
 /// Prints a line to stderr. Failures are ignored, since there is nowhere left to report them.
 pub(crate) fn say(line: &str) {
-    let _ = writeln!(io::stderr(), "{line}");
+    let _ = writeln!(io::stderr(), "{}", wrap::for_stderr(line));
 }

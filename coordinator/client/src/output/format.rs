@@ -30,15 +30,15 @@ pub(crate) enum FormatName {
 /// Refuses a format that only one command has.
 #[derive(Clone, Copy, Debug, thiserror::Error)]
 pub(crate) enum ForeignFormat {
-    #[error("`--format html` is for `compare` only: use `human` or `json`")]
+    #[error("`--format html` is for `diff --files` only: use `human` or `json`")]
     Html,
-    #[error("`--format sigstore` is for `bundle` only: use `human` or `json`")]
+    #[error("`--format sigstore` is for `export bundle` only: use `human` or `json`")]
     Sigstore,
-    #[error("this format is for `scan` and `audit` only: use `human` or `json`")]
+    #[error("this format is for `scan` only: use `human` or `json`")]
     Report,
-    #[error("this format is for `affected` only: use `human` or `json`")]
+    #[error("this format is for `incident affected` only: use `human` or `json`")]
     List,
-    #[error("this format is for `scan`, `audit` and `affected` only: use `human` or `json`")]
+    #[error("this format is for `scan` and `incident affected` only: use `human` or `json`")]
     Table,
     #[error("this command does not have this format: use human, json, sarif, junit, markdown or csv")]
     NotOfAudit,
@@ -91,7 +91,7 @@ impl FormatName {
         let names = Self::value_variants().iter().filter_map(|format| Some(format.to_possible_value()?.hide(format.of_audit().is_err())));
         let parser = PossibleValuesParser::new(names).try_map(|name| Self::from_str(&name, false));
         let option = clap::Arg::new("format").long("format").value_name("FORMAT").value_parser(parser).default_value("human");
-        let help = "Report format: human, json, sarif, junit, markdown or csv\n[default: human]";
+        let help = "Report format: human, json, sarif, junit, markdown or csv [default: human]";
         option.help(help).hide_possible_values(true).hide_default_value(true)
     }
 

@@ -2,6 +2,7 @@
 
 use std::fmt::Write as _;
 
+use quorate_proto::ArtifactId;
 use quorate_proto::track_record::Weight;
 use quorate_report::advice::{self, Decision};
 pub(crate) use quorate_report::text::word;
@@ -14,9 +15,6 @@ use quorate_verify::trusted_log::Witnessed;
 
 /// Width of the labels below the first line.
 const LABEL_WIDTH: usize = 13;
-
-/// Longer lines are broken.
-const LINE_WIDTH: usize = 100;
 
 /// A verdict with its artifact, warnings and reservations.
 pub(crate) fn verdict(assessment: &Assessment, paint: Paint) -> String {
@@ -72,11 +70,24 @@ pub(crate) fn verdict(assessment: &Assessment, paint: Paint) -> String {
     text
 }
 
+/// Joins the entries about files. Without any, the decision is a hold, and the notes say what is not known.
+pub(crate) fn entries(texts: impl Iterator<Item = String>, paint: Paint) -> String {
+    let text = texts.collect::<Vec<_>>().join("\n");
+    if !text.is_empty() {
+        return text;
+    }
+    let label = paint.tone(Decision::Hold.tone(), Decision::Hold.label());
+    format!("{label}  There is no verdict. Wait for the operators, or check it on your own machine with `quorate scan`.\n")
+}
+
 /// Renders the section "What to do". It is empty if nothing has to be done.
 pub(crate) fn what_to_do(assessment: &Assessment, proposal: Option<&Proposal>, paint: Paint) -> String {
     let verdict = &assessment.verdict;
-    let steps = if assessment.published.is_some() {
-        advice::suspected_backdoor("quorate audit".to_owned())
+    // The verdict on an unknown file or release is about a placeholder, which no suggested command may name.
+    let steps = if assessment.subject.artifact().is_none() && verdict.state == State::Compromised {
+        advice::suspected_backdoor(advice::ADVISORY_SEARCH.to_owned())
+    } else if assessment.published.is_some() {
+        advice::suspected_backdoor(advice::search_command(&verdict.artifact.digest.to_string()))
     } else if assessment.disposition == Disposition::Met && !verdict.state.is_verified() {
         // The user's policy lets this state pass, so the advice against installing the file does not apply.
         Vec::new()
@@ -108,6 +119,12 @@ fn first_line(assessment: &Assessment, why: &str, paint: Paint) -> String {
         (None, Subject::Bytes(digest)) => short(&digest.to_string()),
     };
     format!("{}  {subject}: {why}\n", paint.tone(decision.tone(), decision.label()))
+}
+
+/// Renders the line that begins the entry of a file in a list, with today's decision about that file.
+pub(crate) fn artifact_heading(disposition: Disposition, artifact: &ArtifactId, paint: Paint) -> String {
+    let decision = Decision::from(disposition);
+    format!("{}  {} of {}, {}\n", paint.tone(decision.tone(), decision.label()), artifact.slot.file, artifact.slot.package, artifact.digest)
 }
 
 /// Explains the decision. The policy and the transparency log can make it differ from what the state suggests.
@@ -177,21 +194,6 @@ pub(crate) fn line(text: &mut String, label: &str, content: &str) {
     let _ = writeln!(text, "  {label:<LABEL_WIDTH$}{content}");
 }
 
-/// Adds a label and a text, broken into several lines where it is long.
-pub(crate) fn lines(text: &mut String, label: &str, content: &str) {
-    let (mut label, mut begun) = (label, String::new());
-    for word in content.split(' ') {
-        if !begun.is_empty() && begun.chars().count() + 1 + word.chars().count() > LINE_WIDTH - LABEL_WIDTH - 2 {
-            line(text, std::mem::take(&mut label), &begun);
-            begun.clear();
-        } else if !begun.is_empty() {
-            begun.push(' ');
-        }
-        begun.push_str(word);
-    }
-    line(text, label, &begun);
-}
-
 /// An operator's vote in words.
 pub(crate) fn vote(vote: &Vote) -> String {
     let said = match (&vote.ballot, vote.conclusion) {
@@ -209,9 +211,9 @@ pub(crate) fn vote(vote: &Vote) -> String {
 /// A ballot in words.
 pub(crate) fn ballot(ballot: &Ballot) -> String {
     match ballot {
-        Ballot::Identical => "identical".to_owned(),
-        Ballot::Equivalent { level } => format!("equivalent ({})", word(level)),
-        Ballot::Different { rebuilt } => format!("different, got {}", short(rebuilt)),
+        Ballot::Identical => "reported an exact match".to_owned(),
+        Ballot::Equivalent { level } => format!("reported a match (level {})", word(level)),
+        Ballot::Different { rebuilt } => format!("reported a mismatch, and built {}", short(rebuilt)),
         Ballot::NotBuilt { class } => format!("not built ({})", plain(class)),
         Ballot::Unverified { reason } => format!("not verified ({})", plain(reason)),
         Ballot::NotCounted { reason } => format!("not counted: {}", plain(reason)),
@@ -245,7 +247,7 @@ fn about(assessment: &Assessment) -> String {
     match &assessment.subject {
         Subject::Artifact(artifact) => format!("{} of {}, {}", artifact.slot.file, artifact.slot.package, artifact.digest),
         Subject::Bytes(digest) => format!("{digest}, no known artifact has this digest"),
-        Subject::Release(release) => format!("every file of {release}, which nobody has rebuilt"),
+        Subject::Release(release) => format!("every file of {release} that nobody has rebuilt"),
     }
 }
 

@@ -133,7 +133,8 @@ fn all_criteria_must_hold_together() {
 fn the_matched_dependency_and_the_state_are_shown() {
     let ran = Case::new().ask(&["--purl", "pkg:pypi/flit-core", "--tool", "xz-utils"]);
     insta::assert_snapshot!(masked(&ran.stdout), @r#"
-    pending         click-8.1.8-py3-none-any.whl of pkg:pypi/click@8.1.8, sha256:<hex>
+    HOLD  click-8.1.8-py3-none-any.whl of pkg:pypi/click@8.1.8, sha256:<hex>
+      state        pending
       dependency   pkg:pypi/flit-core@3.9.0?file_name=flit_core-3.9.0.whl sha256:<hex>  (operator-0)
       environment  xz-utils 5.6.0  (operator-0)
     1 artifact affected, by 1 signed result
@@ -267,12 +268,15 @@ fn what_was_built_with_an_affected_artifact_is_listed_with_its_path() {
 
     let ran = network.ask(&["affected", "--digest", &tool.digest.to_string()]);
     insta::assert_snapshot!(masked(&ran.stdout), @r"
-    reproduced      library-1.0-py3-none-any.whl of pkg:pypi/library@1.0, sha256:<hex>
+    PASS  library-1.0-py3-none-any.whl of pkg:pypi/library@1.0, sha256:<hex>
+      state        reproduced; it is affected, but passes until an advisory names it
       dependency   pkg:pypi/tool@1.0 sha256:<hex>  (operator-0, operator-1)
-    reproduced      program-1.0-py3-none-any.whl of pkg:pypi/program@1.0, sha256:<hex>
+    PASS  program-1.0-py3-none-any.whl of pkg:pypi/program@1.0, sha256:<hex>
+      state        reproduced; it is affected, but passes until an advisory names it
       through      pkg:pypi/library@1.0 → this
       dependency   pkg:pypi/library@1.0 sha256:<hex>  (operator-0, operator-1)
-    reproduced      tool-1.0-py3-none-any.whl of pkg:pypi/tool@1.0, sha256:<hex>
+    PASS  tool-1.0-py3-none-any.whl of pkg:pypi/tool@1.0, sha256:<hex>
+      state        reproduced; it is affected, but passes until an advisory names it
       artifact     tool-1.0-py3-none-any.whl  (operator-0, operator-1)
       rebuilt      the rebuilt file  (operator-0, operator-1)
     3 artifacts affected, by 6 signed results

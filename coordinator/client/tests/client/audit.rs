@@ -38,9 +38,11 @@ fn packages_of_lock_files() {
     FAIL     pkg:pypi/evil@1.0     suspect (critical): 5 of 5 operators found a mismatch and got the same file, threshold 3 [source: git] (more.txt:1)
     HOLD     pkg:pypi/fresh@1.0    waiting (pending): 2 matched, 0 mismatched, 0 could not build; 2 of 5 operators have answered, threshold 3 [source: git] (requirements.txt:4)
     HOLD     pkg:pypi/unheard@2.0  not verified (unknown): nobody has rebuilt it yet (more.txt:2)
+    details  quorate verify --explain PACKAGE
     read     constraints.txt, more.txt, requirements.txt
     passed   rebuilt from git (2)
     2 of 5 packages verified; 1 not verified, 1 waiting, 1 suspect
+    Scan failed. Remove each suspect release. If it was installed, rotate the credentials that those machines could reach.
     ");
     assert_eq!(ran.code, 1);
     let said = network.ask(&["audit", "requirements.txt", "--format", "json"]).stdout;

@@ -64,7 +64,7 @@ fn a_sigstore_bundle_has_the_summary_that_the_log_of_the_policy_signed() {
     assert_eq!(bundle["mediaType"], "application/vnd.dev.sigstore.bundle.v0.3+json");
     assert_eq!(bundle["dsseEnvelope"]["signatures"][0].as_object().map(serde_json::Map::len), Some(1), "{bundle}");
     let ran = world.run(&["verify", &world.wheel(), "--format", "sigstore"]);
-    assert!(ran.code == 2 && ran.stderr.contains("is for `bundle` only"), "{}", ran.stderr);
+    assert!(ran.code == 2 && ran.stderr.contains("is for `export bundle` only"), "{}", ran.stderr);
 }
 
 #[test]

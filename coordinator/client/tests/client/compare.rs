@@ -257,7 +257,7 @@ fn only_compare_prints_web_pages() {
     let world = World::new();
     let ran = world.run(&["verify", &world.wheel(), "--policy", &world.path("policy.toml"), "--format", "html"]);
     assert_eq!(ran.code, 2);
-    assert!(ran.stderr.contains("`--format html` is for `compare` only"), "{}", ran.stderr);
+    assert!(ran.stderr.contains("`--format html` is for `diff --files` only"), "{}", ran.stderr);
 }
 
 #[test]

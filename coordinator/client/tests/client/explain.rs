@@ -1,4 +1,4 @@
-//! `quorate explain`: everything on one screen, with hostile text escaped.
+//! `quorate verify --explain`: everything on one screen, with hostile text escaped.
 
 use quorate_normalize::{Detail, MemberDifference};
 use quorate_proto::comparison::{Anomaly, AnomalyKind, Difference, DifferenceClass, Executable, Side};
@@ -65,7 +65,7 @@ fn an_explanation_fits_on_one_screen() {
       artifact     click-8.1.8-py3-none-any.whl of pkg:pypi/click@8.1.8, sha256:<hex>
       source       git
       severity     high
-      dissent      operator-3: identical
+      dissent      operator-3: reported an exact match
 
     differences
       content         code  click/_compat.py  (operator-0, operator-1, operator-2)
@@ -76,7 +76,7 @@ fn an_explanation_fits_on_one_screen() {
         |  def f():
 
     votes
-      operator-0, operator-1, operator-2: different, got sha256:<hex>
+      operator-0, operator-1, operator-2: reported a mismatch, and built sha256:<hex>
         rebuilt    sha256:<hex>
         source     git https://github.com/example/example <hex> (refs/tags/v1.0), found by tag
         toolchain  flit-core 3.9.0
@@ -84,7 +84,7 @@ fn an_explanation_fits_on_one_screen() {
         inferred   source-date-epoch = 1 (times\u{202e})
         anomaly    published: trailing-data: 12 bytes\u{1b}]0;owned\u{7}
         violation  connect to 192.0.2.1
-      operator-3: identical
+      operator-3: reported an exact match
         source     git https://github.com/example/example <hex> (refs/tags/v1.0), found by tag
         built on   host sha256:<hex>, quorate-node 0.1.0
       operator-4: not built (build-failed)
@@ -95,17 +95,17 @@ fn an_explanation_fits_on_one_screen() {
     What to do
       1. Do not install it.
       2. Check whether you are affected:
-           quorate audit
+           echo pkg:pypi/click@8.1.8 > affected.txt && quorate scan --against affected.txt
       3. If it was installed, rotate the credentials that those machines could reach.
       4. Report the release to the registry, so that the registry can remove it.
       5. Find the packages that were built with it:
-           quorate affected --digest sha256:<hex>
+           quorate incident affected --digest sha256:<hex>
       6. Keep the evidence for your report:
-           quorate bundle sha256:<hex> -o suspect.quorate
+           quorate export bundle sha256:<hex> -o suspect.quorate
       7. If you are a trusted signer, warn others with an advisory:
-           quorate declare advisory --digest sha256:<hex> --id ID --reason TEXT --key FILE
+           quorate incident declare advisory --digest sha256:<hex> --id ID --reason TEXT --key FILE
       8. If you have read the whole file and it is harmless, approve this one file:
-           quorate vouch sha256:<hex>
+           quorate incident vouch sha256:<hex>
     "#);
 }
 

@@ -198,7 +198,7 @@ fn what_cannot_be_searched_is_a_row() {
         ("web", rust_program("{"), "list of crates is damaged"),
     ] {
         let ran = against("bad@1.0.0", path, &bytes);
-        assert!(ran.code == 3 && ran.stdout.contains("NOT READ") && ran.stdout.contains(cause), "{path}: {}{}", ran.stdout, ran.stderr);
+        assert!(ran.code == 3 && ran.stdout.contains("ERROR ") && ran.stdout.contains(cause), "{path}: {}{}", ran.stdout, ran.stderr);
     }
 }
 

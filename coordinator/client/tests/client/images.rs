@@ -137,7 +137,7 @@ fn files_are_held_against_the_published_packages_whatever_the_image_says() {
         honest.stdout,
         honest.stderr
     );
-    assert!(honest.stdout.ends_with("3 of 3 packages verified\n"), "{}", honest.stdout);
+    assert!(honest.stdout.ends_with("3 of 3 packages verified\nScan passed.\n"), "{}", honest.stdout);
     let in_site = |name: &str| format!("{SITE}/{name}");
     for (entry, content, code, state, path) in [
         ("bin/tool*", "\x7fELF other", 1, "changed", "usr/bin/tool"),
@@ -192,5 +192,5 @@ fn lists_baselines_and_all_formats_work_on_images() {
     site.network.world.file("bad.txt", format!("pkg:pypi/evil@1.0\n{}\n", Digest::of(b"other")).as_bytes());
     assert_eq!(site.audit(&[], &["--against", "bad.txt"]).code, 0);
     let ran = site.audit(&[installed("evil"), more[0].clone()], &["--against", "bad.txt"]);
-    assert!(ran.code == 1 && ran.stdout.contains("/usr/bin/tool") && ran.stdout.contains("; 2 listed"), "{}{}", ran.stdout, ran.stderr);
+    assert!(ran.code == 1 && ran.stdout.contains("/usr/bin/tool") && ran.stdout.contains(": 2 listed"), "{}{}", ran.stdout, ran.stderr);
 }

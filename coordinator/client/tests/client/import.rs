@@ -61,7 +61,11 @@ fn rebuilders_are_shown_apart_and_count_as_the_group_that_the_policy_makes_of_th
     let routes = world.routes_saying(&sign(&under(&world, "policy.toml")));
     let ran = world.ask(routes.clone(), &["verify", &world.wheel()]);
     assert!(ran.code == 0 && ran.standing().starts_with("reproduced  3 of 6 groups"), "{}{}", ran.stdout, ran.stderr);
-    assert!(ran.stdout.contains("  outside      debian: identical; oss: identical (not of this network"), "{}", ran.stdout);
+    assert!(
+        ran.stdout.contains("  outside      debian: reported an exact match; oss: reported an exact match (not of this network"),
+        "{}",
+        ran.stdout
+    );
     assert!(!ran.stdout.contains("coordinator"), "{}", ran.stdout);
     let ran = world.ask(routes, &["explain", "--format", "json", &world.wheel()]).json();
     assert_eq!(

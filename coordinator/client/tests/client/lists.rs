@@ -126,8 +126,8 @@ fn osv_records_are_read_wherever_they_are() {
         world.command(&["audit", "all", "--against", "-"]).stdin(std::fs::File::open(world.path("all.zip")).expect("made")).output();
     assert_eq!(piped.expect("ended").status.code(), Some(1));
     let said = world.run(&["audit", "all", "--against", "db"]).stdout;
-    let row = "FAIL     pkg:npm/%40ctrl/tiny@4.1.2  listed: MAL-1 has 4.1.2 (all/shop/package-lock.json:2)";
-    assert_eq!(said, format!("{row}\n4 packages in 2 files compared with a list of 2; 1 listed\n"));
+    let entry = "FAIL  @ctrl/tiny 4.1.2  (npm, all/shop/package-lock.json:2)\n      It is on the list: MAL-1 has 4.1.2.\n";
+    assert!(said.starts_with(&format!("{entry}\nSearched 4 packages in 2 files for 2 releases: 1 listed.\nScan failed.")), "{said}");
 }
 
 #[test]
@@ -154,7 +154,10 @@ fn names_match_as_their_registry_matches_them() {
     let record = json!({"id": "DSA-1", "affected": [{"package": {"ecosystem": "Debian:13", "name": "xz-utils"}, "versions": ["5.6.0-1"]}]});
     write(&world, &[("status", status), ("osv.json", &record.to_string())]);
     assert!(
-        world.run(&["audit", "status", "--against", "osv.json"]).first().contains("liblzma5@5.6.0-1%2Bb1  listed: DSA-1 for Debian:13")
+        world
+            .run(&["audit", "status", "--against", "osv.json"])
+            .stdout
+            .contains("liblzma5 5.6.0-1+b1  (deb, status:1)\n      It is on the list: DSA-1 for Debian:13")
     );
 }
 

@@ -71,7 +71,7 @@ fn an_honest_log_passes_and_all_its_verdicts_are_recomputed() {
     let state = world.path("state");
     let ran = monitor(&world, &all, &["--view", &older, "--state", &state]);
     assert_eq!(ran.code, 0, "{}{}", ran.stdout, ran.stderr);
-    assert_eq!(ran.first(), "ok  quorate.example/log at size 10: 4 results, 1 of 1 verdicts recomputed");
+    assert_eq!(ran.first(), "PASS  quorate.example/log at size 10: 4 results, 1 of 1 verdicts recomputed");
     assert!(ran.stdout.contains("(size 5) agrees with the log"), "{}", ran.stdout);
 
     // The next run compares the log with the saved checkpoint. A log that went back is smaller than that.
@@ -146,7 +146,12 @@ fn results_under_two_names_of_a_debian_file_count_and_earlier_verdicts_still_hol
     let size = all.len() as u64;
     all.extend(earlier.iter().chain([&newest]).map(|verdict| signed(verdict, size)));
     let ran = monitor(&world, &all, &[]);
-    assert_eq!((ran.code, ran.first()), (0, "ok  quorate.example/log at size 10: 3 results, 3 of 3 verdicts recomputed"), "{}", ran.stdout);
+    assert_eq!(
+        (ran.code, ran.first()),
+        (0, "PASS  quorate.example/log at size 10: 3 results, 3 of 3 verdicts recomputed"),
+        "{}",
+        ran.stdout
+    );
 
     // By the new rules a verdict cannot leave these results out.
     all.push(signed(&Verdict { engine: newest.engine, ..earlier[0].clone() }, size));
@@ -166,7 +171,7 @@ fn a_false_verdict_in_the_log_is_reported_with_its_index() {
         all.push(signed(&lie, size));
         let ran = monitor(&world, &all, &[]);
         assert_eq!(ran.code, 1, "{}{}", ran.stdout, ran.stderr);
-        assert!(ran.stdout.contains("VIOLATION") && ran.stdout.contains("entry 9: "), "{}", ran.stdout);
+        assert!(ran.stdout.starts_with("FAIL") && ran.stdout.contains("entry 9: "), "{}", ran.stdout);
     }
 }
 
@@ -220,7 +225,7 @@ fn an_entry_that_the_log_omits_from_a_feed_is_missed() {
     let later = world.members[0].says(&artifact("other", "1", b"other"), different("another", "m"));
     let mut all = entries(&world);
     all.extend([dissent.envelope, later.envelope]);
-    assert!(monitor(&world, &all, &[]).first().starts_with("ok"));
+    assert!(monitor(&world, &all, &[]).first().starts_with("HOLD"));
     all.remove(9);
     let ran = monitor(&world, &all, &[]);
     assert_eq!(ran.code, 1, "{}{}", ran.stdout, ran.stderr);
@@ -236,7 +241,7 @@ fn a_missing_verdict_is_reported_as_overdue() {
     let (world, all, _) = overtaken();
     let ran = monitor(&world, &all, &[]);
     assert_eq!(ran.code, 3, "{}{}", ran.stdout, ran.stderr);
-    assert!(ran.first().starts_with("ok") && ran.stdout.contains("OVERDUE verdict on click-8.1.8-py3-none-any.whl"), "{}", ran.stdout);
+    assert!(ran.first().starts_with("HOLD") && ran.stdout.contains("OVERDUE verdict on click-8.1.8-py3-none-any.whl"), "{}", ran.stdout);
     // A missing verdict is overdue as well. A new result that changes nothing makes none overdue.
     let json = monitor(&world, &all[..5], &["--format", "json"]).json();
     assert_eq!(
@@ -363,7 +368,7 @@ fn operators_that_may_copy_are_found_from_the_log_alone() {
     let ran = monitor(&world, &all, &[]);
     assert_eq!(ran.code, 3, "no verdict has come: {}{}", ran.stdout, ran.stderr);
     assert_eq!(ran.stdout.matches("  OVERDUE verdict on package-1.").count(), 20, "{}", ran.stdout);
-    assert!(ran.stdout.contains("FOLLOWER operator-0: none of its votes on 20 tasks"), "{}", ran.stdout);
+    assert!(ran.stdout.contains("operator-0 may copy other operators: none of its votes on 20 files"), "{}", ran.stdout);
     let followers = monitor(&world, &all, &["--format", "json"]).json()["followers"].clone();
     assert_eq!((followers.as_array().map(Vec::len), &followers[0]["tasks"]), (Some(1), &20.into()));
 }
@@ -439,7 +444,7 @@ fn only_the_same_log_can_continue_a_mirror() {
     assert_eq!(mirror(&all).first(), "ok  mirror of quorate.example/log at size 9, 4 entries copied");
     assert_eq!(check().code, 0);
     let ran = world.run(&["monitor", "--once", "--mirror", &folder, "--policy", &policy]);
-    assert!(ran.first().starts_with("ok") && ran.stdout.contains("at size 9: 4 results"), "{}{}", ran.stdout, ran.stderr);
+    assert!(ran.first().starts_with("HOLD") && ran.stdout.contains("at size 9: 4 results"), "{}{}", ran.stdout, ran.stderr);
 
     // Another history, an older log, and a damaged tile.
     let mut other = all.clone();

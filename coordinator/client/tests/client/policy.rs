@@ -1,4 +1,4 @@
-//! `quorate policy` and `quorate what-if`.
+//! `quorate policy` and `quorate incident what-if`.
 
 use quorate_tests::{different, identical, policy};
 use serde_json::json;
@@ -56,8 +56,8 @@ fn the_doctor_lists_people_and_omits_revoked_operators() {
                    any 3 of (operator-0, operator-1, operator-2, operator-3)
       can stall it 2 operators
                    any 2 of (operator-0, operator-1, operator-2, operator-3)
-      can excuse   differences that operators found; each of them alone: p
-      can condemn  any artifact; each of them alone: p
+      can approve  differences that operators found; each of them alone: p
+      can block    any artifact with an advisory; each of them alone: p
       weak source  a match with the source distribution counts, which a stolen token can upload too
                    set `version = 5`, and leave `source-distribution` out of `allow.sources`
     ");
@@ -65,7 +65,7 @@ fn the_doctor_lists_people_and_omits_revoked_operators() {
     let many = world.file("many.toml", policy(20, &many).as_bytes()).display().to_string();
     let ran = world.run(&["policy", "doctor", "--policy", &many]);
     assert!(ran.code == 0 && ran.stdout.contains("any 20 of"), "{}", ran.stderr);
-    assert!(ran.stdout.lines().all(|line| line.len() <= 100), "{}", ran.stdout);
+    assert!((0..30).all(|number| ran.stdout.contains(&format!("operator-{number}"))), "{}", ran.stdout);
 }
 
 #[test]
@@ -93,10 +93,10 @@ fn a_check_shows_every_step_from_the_results_to_the_exit_code() {
        operator-3       ed25519:<hex> #0  different            follower   counts
 
     3. each operator's vote
-       operator-0       identical
-       operator-1       identical
-       operator-2       identical
-       operator-3       different, got sha256:d9298a10d1b0
+       operator-0       reported an exact match
+       operator-1       reported an exact match
+       operator-2       reported an exact match
+       operator-3       reported a mismatch, and built sha256:d9298a10d1b0
        operator-4       no result
 
     4. the first state that applies
@@ -140,8 +140,7 @@ fn without_an_operator_that_is_needed_the_policy_is_no_longer_met() {
     insta::assert_snapshot!(ran.stdout, @r"
     PASS -> HOLD  click-8.1.8-py3-none-any.whl of pkg:pypi/click@8.1.8
       today        reproduced: 3 of 5 operators rebuilt the published bytes, threshold 3
-      then         pending: 2 matched, 1 mismatched, 0 could not build; 3 of 5 operators have answered,
-                   threshold 3
+      then         pending: 2 matched, 1 mismatched, 0 could not build; 3 of 5 operators have answered, threshold 3
     1 of 1 artifact would change: 1 would no longer meet the policy, 0 would newly meet it
     ");
     let key = world.members[3].operator().to_string();
@@ -261,7 +260,7 @@ fn an_error_in_a_policy_shows_the_place_in_the_file() {
 fn a_first_policy_is_written_for_the_user() {
     let world = World::new();
     let missing = world.run(&["policy", "doctor"]);
-    assert!(missing.code == 2 && missing.stderr.contains("quorate policy init --server"), "{}", missing.stderr);
+    assert!(missing.code == 2 && missing.stderr.contains("quorate trust init --server"), "{}", missing.stderr);
 
     let operators: Vec<_> =
         ["alpha", "bravo", "charlie"].iter().zip(&world.members).map(|(name, it)| format!("{name}={}", it.operator())).collect();

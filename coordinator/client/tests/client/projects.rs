@@ -1,4 +1,4 @@
-//! Exit code 0 of `quorate audit` means that everything was checked: nothing drops out, and no spelling hides a bad file.
+//! Exit code 0 of `quorate scan --verdicts-only` means that everything was checked: nothing drops out, and no spelling hides a bad file.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -253,7 +253,7 @@ fn a_folder_is_searched_at_any_depth_as_git_sees_it() {
     let (world, bad) = (world(), "bad==1.0.0");
     write(&world, &[("p/.gitignore", "build/\n"), ("p/build/requirements.txt", bad), ("p/node_modules/a/requirements.txt", bad)]);
     write(&world, &[("p/requirements.txt", "good==1.0.0"), ("p/requirements-dev.txt", "-r requirements.txt")]);
-    assert_eq!(audit(&world, &["p"]).stdout.lines().last(), Some("1 of 1 package verified"));
+    assert_eq!(audit(&world, &["p"]).stdout.lines().nth_back(1), Some("1 of 1 package verified"));
     write(&world, &[("p/.ci/my app #1/requirements/test.txt", "\n\nbad==1.0.0")]);
     assert!(audit(&world, &["p"]).first().ends_with("(p/.ci/my app #1/requirements/test.txt:3)"));
     let sarif = audit(&world, &["p", "--format", "sarif"]).json();
@@ -343,7 +343,7 @@ fn verify_of_a_lock_file_points_to_audit() {
     let network = crate::consumers::network(2);
     network.world.file("uv.lock", b"version = 1\n");
     let ran = network.ask(&["verify", "uv.lock"]);
-    assert!(ran.code == 3 && ran.stderr.contains("run `quorate audit uv.lock`"), "{}", ran.stderr);
+    assert!(ran.code == 3 && ran.stderr.contains("run `quorate scan uv.lock`"), "{}", ran.stderr);
 }
 
 #[test]

@@ -26,7 +26,10 @@ fn results_from_files_count_under_the_users_policy() {
     let ran = audit(&world, &["two"], "policy.toml");
     assert!(ran.code == 3 && ran.stdout.contains("waiting (pending): 2 matched"), "{}{}", ran.stdout, ran.stderr);
     let ran = audit(&world, &["two", "third"], "policy.toml");
-    assert_eq!((ran.code, ran.stdout.as_str(), ran.stderr.as_str()), (0, "passed   rebuilt from git (1)\n1 of 1 package verified\n", ""));
+    assert_eq!(
+        (ran.code, ran.stdout.as_str(), ran.stderr.as_str()),
+        (0, "passed   rebuilt from git (1)\n1 of 1 package verified\nScan passed.\n", "")
+    );
     // A log would have to prove the verdict.
     let ran = audit(&world, &["two", "third"], "logged.toml");
     assert!(ran.code == 3 && ran.stderr.contains("`[log]`"), "{}{}", ran.stdout, ran.stderr);

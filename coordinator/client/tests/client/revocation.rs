@@ -114,8 +114,8 @@ fn an_advisory_on_a_tool_offers_what_was_built_with_it() {
         ])
     };
     for (package, said) in [
-        ("flit-core==3.10.1", "everything that was built with it: quorate affected --purl pkg:pypi/flit-core@3.10.1"),
-        ("pkg:pypi/flit*", "everything that was built with a package: quorate affected --purl PACKAGE"),
+        ("flit-core==3.10.1", "everything that was built with it: quorate incident affected --purl pkg:pypi/flit-core@3.10.1"),
+        ("pkg:pypi/flit*", "everything that was built with a package: quorate incident affected --purl PACKAGE"),
     ] {
         let ran = advise(package);
         assert!(ran.code == 0 && ran.stderr.contains(said), "{said}: {}", ran.stderr);

@@ -288,7 +288,8 @@ fn a_failure_that_the_network_has_answered_names_the_commands_that_show_its_code
     setup.network.await_state(&artifact, "suspect");
     let (code, screen, notes) = setup.scan(&[]);
     assert_eq!(code, Some(1), "{screen}{notes}");
-    for part in ["Check whether you are affected", &format!("quorate explain {}", artifact.digest), "quorate diff npm:bravo 1.2.0"] {
+    for part in ["Check whether you are affected", &format!("quorate verify --explain {}", artifact.digest), "quorate diff npm:bravo 1.2.0"]
+    {
         assert!(screen.contains(part), "{part} in {screen}");
     }
 }
@@ -567,4 +568,13 @@ fn the_approval_of_one_rebuild_ends_the_hold_of_the_comparison_that_restates_it(
         let said = setup.scan(&[]);
         assert_eq!(said.0, Some(code), "{said:?}");
     }
+}
+
+#[test]
+fn only_the_rebuilds_of_a_network_meet_the_requirement_of_a_rebuild() {
+    let mut setup = Setup::new(Lock::Npm);
+    setup.attest_all();
+    setup.reproduce(2);
+    let results = results(&setup.report(&["--require=rebuilt"]));
+    assert!(results[..2].iter().all(|result| result.starts_with("hold ")) && results[2] == "pass rebuilt rebuild", "{results:?}");
 }

@@ -148,14 +148,14 @@ fn output_to_a_pipe_has_no_colours() {
 }
 
 #[test]
-fn help_lists_the_commands_in_groups() {
+fn help_lists_only_the_current_commands() {
     let world = World::new();
     for arguments in [&["--help"][..], &["-h"], &["help"], &[]] {
         let ran = world.run(arguments);
-        let help = ran.stdout + &ran.stderr;
-        for part in ["Commands:", "\n Check\n  scan ", "\n Respond\n  watch ", "\n Audit the transparency log\n  history ", "\n  mirror "] {
-            assert_eq!(help.matches(part).count(), 1, "{part:?} in {help}");
-        }
+        assert_eq!(
+            commands_in(&(ran.stdout + &ran.stderr)).join(" "),
+            "scan init diff verify trust gate publish incident log export cache"
+        );
     }
     assert!(world.run(&["verfy"]).stderr.contains("'verify'"));
 }
@@ -180,23 +180,34 @@ fn options_that_the_environment_provides_are_not_listed_as_missing() {
     }
 }
 
+fn commands_in(help: &str) -> Vec<&str> {
+    let list = help.split_once("Commands:\n").map_or("", |(_, rest)| rest).lines().take_while(|line| line.starts_with("  "));
+    list.filter(|line| !line.starts_with("   ")).filter_map(|line| line.split_whitespace().next()).filter(|name| *name != "help").collect()
+}
+
 #[test]
-fn every_help_text_fits_into_100_columns() {
+fn every_help_text_fits_into_80_columns_without_breaking_an_example() {
     let world = World::new();
-    let subcommands = |path: &[&str]| -> Vec<String> {
-        let help = world.run(&[path, &["--help"]].concat()).stdout;
-        assert!(help.lines().all(|line| line.chars().count() <= 100) && help.matches("\nOptions:\n").count() <= 1, "{help}");
-        let list = help.split_once("Commands:\n").map_or("", |(_, rest)| rest);
-        let list = list.lines().take_while(|line| line.is_empty() || line.starts_with(' '));
-        let names =
-            list.filter(|line| line.starts_with("  ") && !line.starts_with("    ")).filter_map(|line| line.split_whitespace().next());
-        names.filter(|name| *name != "help").map(str::to_owned).collect()
-    };
-    let commands = subcommands(&[]);
-    assert!(commands.len() >= 10, "{commands:?}");
-    for command in &commands {
-        for inner in subcommands(&[command]) {
-            assert!(subcommands(&[command, &inner]).is_empty());
-        }
+    let mut open = vec![String::new(), "scan --verdicts-only".to_owned(), "diff --files".to_owned()];
+    let mut faults = Vec::new();
+    while let Some(path) = open.pop() {
+        let words: Vec<_> = path.split_whitespace().chain(["--help"]).collect();
+        let [narrow, wide] = ["80", "400"]
+            .map(|columns| String::from_utf8(world.command(&words).env("COLUMNS", columns).output().expect("runs").stdout).expect("UTF-8"));
+        assert!(narrow.contains(format!("Usage: quorate {}", path.trim()).as_str()), "{path}: {narrow}");
+        faults.extend(narrow.lines().filter(|line| line.chars().count() > 80 && !line.starts_with("Usage: ")).map(str::to_owned));
+        faults.extend(wide.lines().filter(|line| line.starts_with("  quorate ") && !narrow.contains(line)).map(str::to_owned));
+        open.extend(commands_in(&narrow).iter().map(|command| format!("{path} {command}")));
     }
+    assert_eq!(faults, [""; 0]);
+}
+
+#[test]
+fn the_advice_about_an_advisory_for_an_unknown_file_applies_the_advisory_and_names_no_placeholder() {
+    let world = reproduced();
+    let digest = quorate_proto::Digest::of(b"unknown").to_string();
+    let policy = format!("{}\n[[advisory]]\nid = 'A'\ndigest = '{digest}'\nreason = 'steals'\n", world.policy());
+    let policy = world.file("advised.toml", policy.as_bytes()).display().to_string();
+    let ran = world.run(&["verify", &digest, "--policy", &policy, "--server", &crate::web::serve(world.routes())]);
+    assert!(ran.code == 1 && ran.stdout.contains("quorate scan --verdicts-only") && !ran.stdout.contains("unpublished"), "{}", ran.stdout);
 }

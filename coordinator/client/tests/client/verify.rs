@@ -26,7 +26,7 @@ fn a_quorate_file_meets_the_policy_and_dissent_is_shown() {
       votes        3 of 5 operators rebuilt the published bytes, threshold 3, log index 1
       artifact     click-8.1.8-py3-none-any.whl of pkg:pypi/click@8.1.8, sha256:<hex>
       source       git
-      dissent      operator-3: different, got sha256:<hex>
+      dissent      operator-3: reported a mismatch, and built sha256:<hex>
     "#);
     assert_eq!(ran.stderr, "");
 }

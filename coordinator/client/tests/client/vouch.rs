@@ -1,4 +1,4 @@
-//! `quorate vouch` against a real coordinator: one review, and the releases that come after it.
+//! `quorate incident vouch` against a real coordinator: one review, and the releases that come after it.
 
 use quorate_proto::account::{Conclusion, Effect};
 use quorate_proto::track_record::{Departure, DepartureKind, Weight};
@@ -55,7 +55,7 @@ fn says(ran: &Ran, code: i32, text: &str) {
 fn one_short_command_clears_later_releases_until_it_is_withdrawn() {
     let mut network = network();
     let first = publish(&mut network, ("click", "1.1"), "click/extra.py", Conclusion::UnexplainedCode, "suspect");
-    says(&network.ask(&["explain", "click==1.1"]), 1, "  quorate vouch pkg:pypi/click@1.1\n");
+    says(&network.ask(&["explain", "click==1.1"]), 1, "  quorate incident vouch pkg:pypi/click@1.1\n");
     says(&network.ask(&["vouch", "pkg:pypi/click@1.1"]), 2, "nothing was sent");
     says(&network.ask(&["vouch", "pkg:pypi/click@1.1", "--yes"]), 0, "click/extra.py with content");
     await_logged(&network, &first, "explained");
@@ -136,7 +136,7 @@ fn the_command_that_explain_prints_clears_a_notable_and_a_downgraded_file() {
         says(&network.ask(&["verify", &digest]), 3, "it is the first release with a start-up file: a/b.pth");
         says(&network.ask(&["bundle", &digest, "-o", &format!("{version}.quorate")]), 3, ".quorate");
         says(&network.world.run(&["verify", "--bundle", &format!("{version}.quorate"), "--policy", "policy.toml"]), 3, "a/b.pth");
-        says(&network.ask(&["explain", &digest]), 3, &format!("quorate vouch {digest}\n"));
+        says(&network.ask(&["explain", &digest]), 3, &format!("quorate incident vouch {digest}\n"));
         says(&network.ask(&["vouch", &digest, "--yes"]), 0, "whole file");
         network.until(&["verify", &digest], |ran| ran.code == 0 && ran.stdout.contains(cleared));
     }
@@ -154,8 +154,8 @@ fn a_vouch_that_would_have_no_effect_is_refused_with_what_is_right() {
         let usual = ["--until", "9d", "--id", "V", "--reason", "r", "--key", ".config/quorate/person.key"];
         network.ask(&[&["declare", "vouch", "--digest", &digest, "--rebuilt", &rebuilt][..], &usual].concat())
     };
-    says(&declare(&own, "wrong"), 2, &format!("Pass --rebuilt {}, or run `quorate vouch {}`", Digest::of(b"1.1"), own.digest));
-    says(&declare(&unverified, "1.2"), 2, &format!("run `quorate vouch {}`", unverified.digest));
+    says(&declare(&own, "wrong"), 2, &format!("Pass --rebuilt {}, or run `quorate incident vouch {}`", Digest::of(b"1.1"), own.digest));
+    says(&declare(&unverified, "1.2"), 2, &format!("run `quorate incident vouch {}`", unverified.digest));
     says(&declare(&other, "1.1"), 2, "limited to pkg:pypi/click");
     says(&network.ask(&["vouch", "flask==1.1", "--yes"]), 2, "limited to pkg:pypi/click");
     says(&network.ask(&["vouch", "click==9", "--yes"]), 2, "too few operators");

@@ -47,7 +47,7 @@ fn results(project: &WorkflowProject, arguments: &[&str]) -> Vec<String> {
 
 /// Runs the first command with which a report offers to accept a finding.
 fn accept(project: &WorkflowProject, screen: &str) {
-    let finding = screen.split("--accept '").nth(1).and_then(|rest| rest.split('\'').next()).unwrap_or_else(|| panic!("{screen}"));
+    let finding = quorate_tests::project::first_finding(screen);
     assert_eq!(run(project.world.command(QUORATE).args(["scan", "--accept", finding])).0, Some(0));
 }
 

@@ -41,9 +41,7 @@ fn the_report_has_what_a_reviewer_needs_and_its_command_accepts_only_the_reviewe
     }
     assert!(rest.contains("| `alpha` | `1.0.0` → `1.2.0` | PASS: matches its source") && rest.contains("[2 commits]("), "{report}");
 
-    let command = findings.lines().find_map(|line| line.strip_prefix("quorate ")).unwrap();
-    let (words, finding) = command.split_once(" '").unwrap();
-    let accept: Vec<_> = words.split(' ').chain(finding.strip_suffix('\'')).collect();
+    let accept = ["scan", "--accept", quorate_tests::project::first_finding(findings)];
     assert_eq!(quorate(&world, &accept).0, Some(0));
     let (code, table, notes) = scan_changes(&world, &[]);
     assert!(code == Some(0) && table.contains("accepted finding: bravo@1.2.1"), "{table}{notes}");
@@ -174,7 +172,7 @@ fn accepting_the_finding_of_the_published_file_does_not_accept_another_hash() {
     let (mut world, mut pins) = World::upgraded(Lock::Npm);
     world.hijack(&mut pins);
     let (_, table, _) = scan_changes(&world, &[]);
-    let finding = table.split_once("--accept '").unwrap().1.split_once('\'').unwrap().0;
+    let finding = quorate_tests::project::first_finding(&table);
     assert_eq!(quorate(&world, &["scan", "--accept", finding]).0, Some(0));
     assert_eq!(scan_changes(&world, &[]).0, Some(0));
 

@@ -52,11 +52,10 @@ fn the_settings_of_other_commands_do_not_disturb_a_scan() {
 fn the_help_leads_to_scan_and_has_its_common_options_on_one_screen() {
     let (world, _) = World::upgraded(Lock::Npm);
     let (_, help, _) = quorate(&world, &["--help"]);
-    let first_command = help.lines().skip_while(|line| *line != " Check").nth(1).unwrap();
+    let first_command = help.lines().skip_while(|line| *line != "Commands:").nth(1).unwrap();
     assert!(first_command.trim_start().starts_with("scan "), "{help}");
 
-    let (_, help, _) = quorate(&world, &["scan", "--help"]);
-    let (common, _) = help.split_once("Selecting packages:").unwrap();
+    let (_, common, _) = run(world.command(QUORATE).args(["scan", "-h"]).env("COLUMNS", "80"));
     assert!(common.lines().count() <= 24, "{common}");
     assert!(["--since", "--rebuild", "--accept", "--format"].iter().all(|option| common.contains(option)), "{common}");
 
@@ -90,4 +89,43 @@ fn a_node_that_does_not_know_the_command_is_named_as_one_of_another_release() {
     std::os::unix::fs::symlink("/bin/false", world.path("quorate-node")).unwrap();
     let (code, table, notes) = run(world.command(world.path("quorate")).args(["scan", "--rebuild=all"]));
     assert!(code == Some(2) && table.is_empty() && notes.contains("is of another release than `quorate`"), "{table}{notes}");
+}
+
+#[test]
+fn a_failure_has_an_id_but_no_ready_acceptance_and_a_baseline_does_not_hide_it() {
+    let (mut world, mut pins) = World::upgraded(Lock::Npm);
+    world.hijack(&mut pins);
+    let (code, failed, _) = scan(&world, &["--report=json=../known.json"]);
+    assert!(code == Some(1) && !failed.contains("--accept"), "{failed}");
+
+    let (code, table, _) = scan(&world, &["--baseline=../known.json"]);
+    assert!(code == Some(0) && table.starts_with("WARN  bravo") && table.contains(INJECTED), "{table}");
+
+    let id = failed.lines().find_map(|line| line.trim().strip_prefix("Finding ID: ")).unwrap();
+    assert_eq!(quorate(&world, &["scan", "--accept", id.trim_matches('\'')]).0, Some(0));
+    assert_eq!(scan(&world, &[]).0, Some(0));
+}
+
+#[test]
+fn requiring_a_rebuild_holds_a_package_that_only_matches_its_commit_and_still_fails_a_hijack() {
+    let (mut world, mut pins) = World::upgraded(Lock::Npm);
+    assert_eq!(scan(&world, &[]).0, Some(0));
+    let (code, table, _) = scan(&world, &["--require=rebuilt"]);
+    assert!(code == Some(3) && table.contains("3 packages: 3 on hold.") && table.contains("--rebuild"), "{table}");
+    scan(&world, &["--require=rebuilt", "--report=json=../known.json"]);
+    assert_eq!(scan(&world, &["--min-age=9999d", "--accept-holds"]).0, Some(0));
+    assert_eq!(scan(&world, &["--require=rebuilt", "--baseline=../known.json"]).0, Some(2));
+    let (code, table, _) = scan(&world, &["--require=rebuilt"]);
+    assert!(code == Some(3) && table.contains("3 packages: 3 on hold.") && !table.contains("--accept"), "{table}");
+    world.hijack(&mut pins);
+    let (code, table, _) = scan(&world, &["--require=rebuilt"]);
+    assert!(code == Some(1) && table.contains(INJECTED), "{table}");
+}
+
+#[test]
+fn a_pattern_in_a_list_does_not_clear_the_project() {
+    let (world, _) = World::upgraded(Lock::Npm);
+    world.write("list.txt", "pkg:npm/br*\n");
+    let (code, table, notes) = scan(&world, &["--against=../list.txt"]);
+    assert!(code == Some(3) && table.contains("`br*` is a pattern"), "{table}{notes}");
 }

@@ -53,7 +53,7 @@ fn a_reviewer_accepts_a_changed_setting_only_with_its_content() {
     git(&world.path("project"), &["add", ".npmrc"]);
     let (code, screen, notes) = scan_changes(&world, &[]);
     assert!(code == Some(3) && screen.contains("`node-options`") && !screen.contains("setup.js"), "{screen}{notes}");
-    let finding = screen.split("--accept '").nth(1).unwrap_or_else(|| panic!("{screen}")).split('\'').next().unwrap();
+    let finding = quorate_tests::project::first_finding(&screen);
     assert_eq!(run(world.command(QUORATE).args(["scan", "--accept", finding])).0, Some(0));
     let (code, screen, notes) = scan_changes(&world, &[]);
     assert!(code == Some(0) && screen.contains("Newly accepted"), "{screen}{notes}");

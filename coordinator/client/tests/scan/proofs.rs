@@ -258,7 +258,7 @@ fn a_mirror_without_commits_is_an_error() {
     std::fs::create_dir_all(world.path("forge/bravo")).unwrap();
     git(&world.path("forge/bravo"), &["init", "--quiet"]);
     let (code, table, notes) = scan(&world, &[]);
-    assert!(code == Some(3) && table.contains("the mirror folder"), "{table}{notes}");
+    assert!(code == Some(3) && table.contains("The mirror folder"), "{table}{notes}");
 }
 
 #[test]

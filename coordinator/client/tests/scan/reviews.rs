@@ -7,7 +7,7 @@ use crate::{bundle, quorate, scan, scan_changes};
 
 /// Runs the `--accept` command that a report prints.
 fn accept(world: &World, report: &str) {
-    let finding = report.split_once("--accept '").and_then(|(_, rest)| rest.split_once('\'')).unwrap().0;
+    let finding = quorate_tests::project::first_finding(report);
     assert_eq!(quorate(world, &["scan", "--accept", finding]).0, Some(0));
 }
 
@@ -16,14 +16,17 @@ fn a_failed_upgrade_starts_with_the_decision_and_ends_with_the_result() {
     let (mut world, mut pins) = World::upgraded(Lock::Npm);
     world.hijack(&mut pins);
     let (code, screen, notes) = scan_changes(&world, &[]);
-    let lines: Vec<_> =
-        screen.lines().filter(|line| !line.contains("--accept")).filter_map(|line| line.split(" --registry").next()).collect();
+    let lines: Vec<_> = screen
+        .lines()
+        .filter(|line| !line.contains("--accept") && !line.contains("Finding ID"))
+        .filter_map(|line| line.split(" --registry").next())
+        .collect();
     let expected = [
         "FAIL  bravo 1.0.0 → 1.2.1  (npm, package-lock.json:3)",
         "      The package contains code that is not in its git tag v1.2.1.",
         "      index.js  (unexplained, compared with the source)",
         "      + never_reviewed();",
-        "      Not shown: 1 other changed file.",
+        "      The full diff has 1 other changed file.",
         "      Do not install it.",
         "      Check whether you are affected: echo pkg:npm/bravo@1.2.1 > affected.txt && quorate scan --against affected.txt",
         "      If it was installed, rotate the credentials that those machines could reach.",
@@ -67,7 +70,7 @@ fn honest_changes_that_the_project_already_has_do_not_bury_a_payload() {
 }
 
 #[test]
-fn every_unexplained_file_is_named_before_the_command_that_accepts_it() {
+fn every_unexplained_file_is_named_before_the_id_that_accepts_it() {
     let (mut world, mut pins) = World::upgraded(Lock::Npm);
     let added: Vec<_> = (0..6).map(|number| (format!("a{number}.js"), format!("exports.a = {number};\n"))).collect();
     let imports = added.iter().map(|(path, _)| ["require('./", path, "');\n"].concat()).collect::<String>();
@@ -76,7 +79,7 @@ fn every_unexplained_file_is_named_before_the_command_that_accepts_it() {
     world.pin(&pins);
     for format in ["--format=human", "--format=markdown"] {
         let (code, report, notes) = scan_changes(&world, &[format]);
-        let (before, _) = report.split_once("--accept").unwrap();
+        let (before, _) = report.split_once("Finding ID").unwrap();
         let (_, files) = before.split_once("index.js").unwrap();
         let (_, after_first) = files.split_once(INJECTED).unwrap();
         assert!(code == Some(1) && added.iter().all(|(path, _)| after_first.contains(path)), "{report}{notes}");

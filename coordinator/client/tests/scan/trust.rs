@@ -39,7 +39,7 @@ impl Project {
     fn of(world: World, name: &str, version: &str) -> Self {
         let release = format!("pkg:npm/{name}@{version}");
         let (_, report, _) = scan(&world, &[&release, "--min-age=1000d"]);
-        let digest = report.split_once(&format!("--accept '{release} ")).unwrap().1.split(' ').next().unwrap().parse().unwrap();
+        let digest = report.split_once(&format!(" '{release} ")).unwrap().1.split(' ').next().unwrap().parse().unwrap();
         let slot = ArtifactSlot { package: release.parse().unwrap(), file: format!("{name}-{version}.tgz").parse().unwrap() };
         let clock = Timestamp::from(SystemTime::now()).unix_seconds() - 3600;
         let mut project = Self { world, artifact: ArtifactId { slot, digest }, clock };

@@ -151,7 +151,7 @@ fn of_files(files: &[FileDecision<'_>]) -> Vec<Decision> {
     if let Some((action, _)) = unexplained.first() {
         let named: Vec<_> = unexplained.iter().take(FILES_MAX).map(|(_, path)| path.as_str()).collect();
         let files = count(unexplained.len(), "file");
-        let remedy = "`quorate audit --attach` declares your own";
+        let remedy = "`quorate scan --image REF --attach` declares your own";
         all.push(Decision::new(*action, format!("no package explains {files} that can run, such as {} ({remedy})", named.join(", "))));
     }
     all
@@ -168,7 +168,7 @@ fn worst_of(mut all: Vec<Decision>, platforms: &[Contents]) -> Decision {
     all.dedup_by(|one, other| one.reason == other.reason);
     let mut reasons: Vec<_> = all.iter().take(REASONS_MAX).map(|decision| decision.reason.clone()).collect();
     if all.len() > REASONS_MAX {
-        reasons.push(format!("and {} more: `quorate audit --image` lists all", all.len() - REASONS_MAX));
+        reasons.push(format!("and {} more: `quorate scan --image` lists all", all.len() - REASONS_MAX));
     }
     Decision { state: all.first().and_then(|worst| worst.state), ..Decision::new(action, reasons.join("; ")) }
 }

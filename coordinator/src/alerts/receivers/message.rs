@@ -4,7 +4,7 @@
 //! from being read as formatting, as a link or as a call to everybody in the room.
 
 use quorate_proto::is_hidden;
-use quorate_report::advice::{self, Decision, Step, suspected_backdoor};
+use quorate_report::advice::{self, ADVISORY_SEARCH, Decision, Step, suspected_backdoor};
 use quorate_tally::{Flag, State, Verdict};
 use serde_json::json;
 
@@ -89,7 +89,7 @@ fn of_advisory(bulletin: &Bulletin) -> Vec<Part> {
 
 fn of_new_advisory(bulletin: &Bulletin) -> Vec<Vec<Part>> {
     let subject = bulletin.subject();
-    let steps = suspected_backdoor("quorate audit".to_owned());
+    let steps = suspected_backdoor(ADVISORY_SEARCH.to_owned());
     let first = vec![Ours(format!("{}: ", Decision::Fail.word())), Theirs(subject), Ours(" is compromised (critical alarm)".to_owned())];
     [first, of_advisory(bulletin)].into_iter().chain(what_to_do(steps)).collect()
 }
@@ -280,7 +280,10 @@ mod tests {
     #[test]
     fn an_alert_says_what_to_do_but_a_canary_test_does_not() {
         let alert = lines(&view(|verdict| verdict.state = State::Suspect), None).join("\n");
-        assert!(alert.contains("What to do:\n1. Do not install it.") && alert.contains("quorate affected --digest sha256:"), "{alert}");
+        assert!(
+            alert.contains("What to do:\n1. Do not install it.") && alert.contains("quorate incident affected --digest sha256:"),
+            "{alert}"
+        );
         let drill = view(|verdict| {
             verdict.state = State::Suspect;
             verdict.flags = BTreeSet::from([Flag::Drill]);

@@ -1,10 +1,8 @@
 //! Renders what to do about a verdict, and says how long a hold lasts.
 
-use std::time::Duration;
-
 use maud::{Markup, html};
 use quorate_proto::Timestamp;
-use quorate_report::advice::Step;
+use quorate_report::advice::{ADVISORY_SEARCH, Step};
 use quorate_tally::Verdict;
 
 use super::words;
@@ -19,20 +17,34 @@ pub(super) fn render(steps: &[Step]) -> Markup {
                     (step.text)
                     @if let Some(command) = &step.command { pre tabindex="0" { code { (words::plain(command, 2_000)) } } }
                 } } }
+                @if steps.iter().filter_map(|step| step.command.as_deref()).any(needs_policy) {
+                    p class="quiet" { "Commands that ask the network " a href="#policy" { "need a policy" } "." }
+                }
             }
         }
     }
 }
 
+/// Renders the commands that connect a fresh installation to this network. Behind a proxy, the server does not know its own URL.
+pub(super) fn policy_setup() -> Markup {
+    html! {
+        p id="policy" { "If you have no policy yet, adopt that of this network. Replace " code { "URL" } " with this site's URL:" }
+        pre tabindex="0" { code { "export QUORATE_SERVER=URL\nquorate trust init" } }
+    }
+}
+
+fn needs_policy(command: &str) -> bool {
+    command == ADVISORY_SEARCH || command.starts_with("quorate incident ") || command.starts_with("quorate export ")
+}
+
 /// Says how long a risk signal holds the file. `cooldown_end` comes from [`Verdict::cooldown_end`].
 pub(super) fn wait(verdict: &Verdict, is_held: bool, cooldown_end: Option<Timestamp>) -> Option<String> {
     words::departure(verdict)?;
-    // Pages show no seconds, and the cooldown must be over at the minute that is shown.
-    let end = cooldown_end.map(|end| words::time(end.plus(Duration::from_secs(59))));
+    let end = cooldown_end.map(Timestamp::to_next_minute);
     Some(match end {
         None if verdict.is_moved_tag() => "The moved tag is blocked until a reviewer approves it.".to_owned(),
         None => "A trust downgrade stays blocked until a reviewer approves it or its commit appears.".to_owned(),
-        Some(end) if is_held => format!("The cooldown lasts until {end} UTC, unless a reviewer approves the release earlier."),
-        Some(end) => format!("The cooldown for this risk signal ended at {end} UTC."),
+        Some(end) if is_held => format!("The cooldown lasts until {end}, unless a reviewer approves the release earlier."),
+        Some(end) => format!("The cooldown for this risk signal ended at {end}."),
     })
 }

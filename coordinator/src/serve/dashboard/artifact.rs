@@ -9,7 +9,7 @@ use std::time::SystemTime;
 
 use maud::{Markup, html};
 use quorate_proto::declaration::Declaration;
-use quorate_proto::result::{RebuildResult, Source};
+use quorate_proto::result::{RebuildResult, Source, SourceKind};
 use quorate_proto::verified::VerifiedStatement;
 use quorate_proto::{ArtifactId, Timestamp};
 use quorate_report::advice::{Decision, steps_since};
@@ -18,7 +18,7 @@ use quorate_tally::{Flag, Proposal, State, Verdict, Vote};
 use super::artifact_data::ArtifactData;
 use super::layout::{artifact_path, columns, decision_badge, departure_badge, flag_badge, operator_path, package_path, state_name};
 use super::listed::{Answer, shared_sources};
-use super::{advice, advised, declared, evidence, proof, words};
+use super::{advice, advised, declared, evidence, git_links, proof, words};
 use crate::serve::site::Site;
 use crate::store::VerdictView;
 use crate::verdicts::advisories::{Bulletin, behind};
@@ -143,7 +143,7 @@ impl ArtifactData {
             @for one in named.filter(|one| !matches!(one.declaration(), Declaration::Advisory(_))) {
                 @let (said, signer) = (one.declaration(), site.policy.name_of_signer(&one.signer()));
                 p class="break" {
-                    strong { (declared::kind(said)) } " by " (words::plain(&signer, 64)) ", " (said.signed_at()) ": " (words::plain(said.reason(), 500))
+                    strong { (declared::kind(said)) } " by " (words::plain(&signer, 64)) ", " (said.signed_at().to_minute()) ": " (words::plain(said.reason(), 500))
                     @if let Declaration::PackageVouch(vouch) = said { br; "The approval covers " (declared::cleared(vouch)) "." }
                 }
             }
@@ -202,7 +202,7 @@ fn banner(view: &VerdictView, summary: &Summary) -> Markup {
             div class="big" id="verdict" {
                 (decision_badge(decision)) (state_name(verdict.state)) (departure_badge(verdict)) @for flag in &verdict.flags { (flag_badge(*flag)) }
             }
-            p class="meaning break" { (words::plain(&verdict.why(), 500)) "." }
+            p class="meaning break" { (words::headline(verdict)) "." }
             @if let Some(wait) = advice::wait(verdict, is_held, summary.cooldown_end) { p { (wait) } }
             @for bulletin in &summary.advisories { p class="break" { (advised::said(bulletin)) } }
             p class="reason" {
@@ -232,8 +232,11 @@ fn source(source: Option<&Source>) -> Markup {
         @if let Some(source) = source {
             span class="src" { (words::source_kind(source.kind)) }
             @if let Some(reference) = &source.reference { " " code { (words::plain(reference, 60)) } }
-            @if let Some(commit) = &source.commit { " " code title=(words::plain(commit, 64)) { (words::short(commit)) } }
-            span class="detail break" { (words::plain(&source.uri, 160)) }
+            @let repository = (source.kind == SourceKind::Git).then_some(source.uri.as_str());
+            @if let Some(commit) = &source.commit { " " (git_links::commit(repository, commit)) }
+            span class="detail break" {
+                @if let Some(url) = repository { (git_links::repository(url)) } @else { (words::plain(&source.uri, 160)) }
+            }
             span class="detail" { "found by: " (words::found_by(source.found_by)) }
         } @else {
             span class="quiet" { "no source" }

@@ -14,7 +14,7 @@ use quorate_tally::Policy;
 use quorate_tally::comparisons::{ComparisonAnswer, ComparisonVerdict, tally_comparisons};
 
 use super::layout::{columns, operator_path, package_path};
-use super::words;
+use super::{git_links, words};
 use crate::store::rows::unqualified;
 use crate::store::{LoggedComparison, Store, StoreError};
 
@@ -200,7 +200,9 @@ fn row(operator: &str, log_index: u64, comparison: &VerifiedComparison) -> Marku
             td data-label="Answer" {
                 (badge(ComparisonAnswer::of(findings)))
                 span class="detail break" {
-                    @if let Some(commit) = &findings.account.commit { "commit " code { (words::plain(commit, 12)) } } @else { "no commit" }
+                    @if let Some(commit) = &findings.account.commit {
+                        "commit " (git_links::commit(findings.account.repository.as_deref(), commit))
+                    } @else { "no commit" }
                 }
             }
             td data-label="Code files" class="break" {

@@ -100,7 +100,7 @@ impl Declared {
             _ if !policy.hears(said) => "not counted here: this policy does not name the signer".to_owned(),
             (Some(leaf), _) => format!("retracted, log entry {}", words::number(leaf)),
             (None, Some(until)) if until < now => "expired".to_owned(),
-            (None, Some(until)) => format!("until {}", words::time(until)),
+            (None, Some(until)) => format!("until {}", until.to_minute()),
             (None, None) => "in force".to_owned(),
         }
     }

@@ -257,7 +257,7 @@ pub(super) fn table(verdicts: &[Listed]) -> Markup {
 
 /// Renders the reason why a file does not pass. Renders nothing for a file that passes.
 pub(super) fn why(listed: &Listed) -> Markup {
-    html! { @if listed.answer.decision != Decision::Pass { span class="file" { (words::plain(&listed.view.verdict.why(), 240)) } } }
+    html! { @if listed.answer.decision != Decision::Pass { span class="file" { (words::plain(&words::headline(&listed.view.verdict), 240)) } } }
 }
 
 fn row(listed: &Listed) -> Markup {

@@ -131,7 +131,7 @@ impl Incidents {
                 h2 id="declared" { "Advisories, approvals and revocations" }
                 @if self.declared.is_empty() { p class="quiet" { "Nothing has been declared yet." } } @else { (self.declared.render(policy, now)) }
                 details { summary { "What each declaration means" } dl {
-                    dt { "advisory" } dd { "A file or package is compromised. Remove it, and find what was built with it: " code { "quorate affected" } }
+                    dt { "advisory" } dd { "A file or package is compromised. Remove it, and find what was built with it: " code { "quorate incident affected --advisory ID" } }
                     dt { "approval for a package" } dd { "A trusted signer has reviewed certain files of a package, or its new repository. A release that differs in nothing else gets the state " strong { "explained" } "." }
                     dt { "approval of a file" } dd { "A trusted signer has reviewed one exact difference and found it harmless. The file has the state " strong { "explained" } " until the approval expires." }
                     dt { "revocation" } dd { "An operator no longer trusts one of its keys. The key's attestations stop counting from the named entry on, so check the verdicts that have changed." }

@@ -187,7 +187,7 @@ impl Operator {
     fn marks(&self) -> Markup {
         html! {
             ul class="names" { @for stored in self.marks.iter().take(MARKS_SHOWN) { li {
-                span class="badge flag" { "broken rule" } " " (words::broken(stored.mark.kind)) ": "
+                span class="badge flag" { "broken rule" } " " (stored.mark.kind.meaning()) ": "
                 a href={ "/package/" (stored.slot.package) } { (words::plain(stored.slot.file.as_str(), 120)) }
                 " " code title=(stored.mark.node) { (words::short(&stored.mark.node.to_string())) "…" }
             } } }
@@ -216,7 +216,7 @@ impl Operator {
                         }
                     } }
                 }
-                p class="quiet" { "The newest " (self.results.len()) " are shown. All of them: " code { "quorate affected --operator " (self.key) } }
+                p class="quiet" { "The newest " (self.results.len()) " are shown. All of them: " code { "quorate incident affected --operator " (self.key) } }
             }
         }
     }

@@ -49,7 +49,7 @@ impl Package {
             section aria-labelledby="affected" {
                 h2 id="affected" { "If this package is compromised" }
                 p { "Find everything that was built with it or from it:" }
-                pre tabindex="0" { code { "quorate affected --purl '" (words::plain(&self.asked.to_string(), 300)) "'" } }
+                pre tabindex="0" { code { "quorate incident affected --purl '" (words::plain(&self.asked.to_string(), 300)) "'" } }
                 p { "Follow its alerts in a feed reader: " a href=(feed_path(&all)) { "Atom feed" } }
             }
         }
@@ -71,7 +71,7 @@ impl Package {
                     @if let Some(verdict) = verdict { (state_name(verdict.state)) }
                 }
                 @if let Some(verdict) = verdict {
-                    p class="meaning break" { (words::plain(&verdict.why(), 500)) "." }
+                    p class="meaning break" { (words::headline(verdict)) "." }
                     @if decision != Decision::Pass { p { a href=(artifact_path(&verdict.artifact)) { "See the evidence and what to do →" } } }
                 } @else if is_only_compared {
                     p class="meaning" { "There is no rebuild attestation about this " @if version.is_empty() { "package" } @else { "release" } "." }

@@ -4,7 +4,7 @@ use maud::{Markup, html};
 
 use super::artifact_data::ArtifactData;
 use super::layout::slot_query;
-use super::words;
+use super::{advice, words};
 use crate::serve::site::Site;
 use crate::store::VerdictView;
 
@@ -21,10 +21,11 @@ pub(super) fn render(page: &ArtifactData, view: &VerdictView, site: &Site) -> Ma
                 dt { "Rules" } dd { (words::plain(&view.verdict.engine, 60)) }
                 dt { "Log key" } dd { code class="break" { (site.vkey) } }
             }
+            (advice::policy_setup())
             p { "Check this verdict yourself, with your own policy:" }
-            pre tabindex="0" { code { "quorate verify " (digest) " --policy policy.toml --server " (SERVER) "\n"
-                "quorate bundle " (digest) " --server " (SERVER) " -o verdict.bundle\n"
-                "quorate verify " (digest) " --policy policy.toml --bundle verdict.bundle   # works offline" } }
+            pre tabindex="0" { code { "quorate verify " (digest) "\n"
+                "quorate export bundle " (digest) " -o verdict.bundle\n"
+                "quorate verify --bundle verdict.bundle   # works offline" } }
             p class="links" {
                 a href={ "/api/v1/artifacts/" (digest) "/bundle?" (slot) } { "Bundle" }
                 a href={ "/api/v1/artifacts/" (digest) "/results?" (slot) } { "Rebuild attestations" }
@@ -35,6 +36,3 @@ pub(super) fn render(page: &ArtifactData, view: &VerdictView, site: &Site) -> Ma
         }
     }
 }
-
-/// Stands for this server's address. The server does not know it when it is behind a proxy.
-const SERVER: &str = "$QUORATE_SERVER";

@@ -168,7 +168,7 @@ impl Search {
             @if self.text.is_empty() {
                 (examples())
             } @else if self.is_advisory && self.is_empty() {
-                p class="quiet" { "To find what was built with these, use " code { "quorate affected --advisory " (words::plain(&self.text, 64)) } "." }
+                p class="quiet" { "To find what was built with these, use " code { "quorate incident affected --advisory " (words::plain(&self.text, 64)) } "." }
             } @else if self.is_empty() {
                 (self.nearest())
             } @else {
@@ -196,7 +196,7 @@ impl Search {
                 h2 { "Similar names" }
                 (packages(&self.similar))
             }
-            p class="quiet" { "To find what was built with a tool, a file or a commit, use " code { "quorate affected" } "." }
+            p class="quiet" { "To find what was built with a tool, a file or a commit, use " code { "quorate incident affected" } "." }
         }
     }
 }

@@ -8,7 +8,7 @@ use quorate_proto::track_record::Weight;
 use quorate_proto::{Purl, Timestamp, is_hidden};
 use quorate_report::advice::Decision;
 pub(crate) use quorate_report::text::word;
-use quorate_tally::{Ballot, Departed, Flag, MarkKind, State, Verdict, Vote};
+use quorate_tally::{Ballot, Departed, Flag, State, Verdict, Vote};
 
 /// All states, those that need people most first.
 pub(super) const GRAVEST_FIRST: [State; 12] = [
@@ -52,10 +52,16 @@ pub(super) fn bytes(value: u64) -> String {
     }
 }
 
-/// Writes a time in UTC, without seconds.
+/// Writes a time without its zone, for a place that says "UTC" itself.
 pub(super) fn time(time: Timestamp) -> String {
-    let text = time.whole_seconds().to_string();
-    text.get(..16).map_or(text.clone(), |minute| minute.replace('T', " "))
+    time.to_minute().replace(" UTC", "")
+}
+
+/// Returns the reason for a verdict. For a verified file this is only the first clause, because its page lists the risk signals in full.
+pub(super) fn headline(verdict: &Verdict) -> String {
+    let why = verdict.why();
+    let end = [": ", "; "].iter().filter_map(|mark| why.find(mark)).min().filter(|_| verdict.state.is_verified());
+    plain(&why[..end.unwrap_or(why.len())], 500)
 }
 
 /// Splits a package into its name and version.
@@ -198,17 +204,6 @@ pub(super) fn ballot_detail(ballot: &Ballot) -> Option<String> {
         Ballot::NotBuilt { class } | Ballot::Unverified { reason: class } => Some(plain(&class.replace('-', " "), 60)),
         Ballot::NotCounted { reason } | Ballot::Pending { reason } => Some(plain(reason, 160)),
         Ballot::Identical | Ballot::Split | Ballot::Equivocated | Ballot::Absent => None,
-    }
-}
-
-/// Says which rule was broken, for a mark.
-pub(super) fn broken(kind: MarkKind) -> &'static str {
-    match kind {
-        MarkKind::Premature => "revealed a result before the promised time",
-        MarkKind::SecondCommitment => "committed twice to one task",
-        MarkKind::FalseReveal => "revealed a result that differs from its commitment",
-        MarkKind::Open => "did not reveal a result that it had committed to",
-        MarkKind::Drill => "reported a match in a canary test, whose file is wrong on purpose",
     }
 }
 

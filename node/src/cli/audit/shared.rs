@@ -48,8 +48,8 @@ impl Audit {
             let path = path.display().to_string();
             let arguments = [std::slice::from_ref(&path), audit_arguments].concat().join(" ");
             eprintln!("\nSigned results: {path}\nOthers can use them, and need no node:");
-            eprintln!("  quorate policy init --operator {}={}", self.results.name(), self.results.operator());
-            eprintln!("  quorate audit --results {arguments}");
+            eprintln!("  quorate trust init --operator {}={}", self.results.name(), self.results.operator());
+            eprintln!("  quorate scan --verdicts-only --results {arguments}");
         }
         Ok(written)
     }

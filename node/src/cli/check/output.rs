@@ -84,7 +84,7 @@ fn details(answer: &Answer) -> String {
     line("digest", answer.file.digest.to_string());
     if let Some(finding) = &answer.finding {
         if let Some(headline) = rebuild::headline(finding).filter(|_| rebuild::exit_code(finding) != 0) {
-            line("account", sentence(&headline));
+            line("comparison", sentence(&headline));
         }
         if let Some(source) = &finding.source {
             let parts = [Some(&source.uri), source.reference.as_ref(), source.commit.as_ref(), source.directory.as_ref()];

@@ -85,14 +85,14 @@ pub(in crate::cli) fn evidence_lines(finding: &Finding, line: &mut impl FnMut(&s
 fn account_lines(finding: &Finding, line: &mut impl FnMut(&str, String)) -> Vec<String> {
     let Some(account) = &finding.account else { return Vec::new() };
     if let Some(predecessor) = &account.predecessor {
-        line("predecessor", format!("{} at {}", predecessor.version, predecessor.commit));
+        line("previous", format!("{} at {}", predecessor.version, predecessor.commit));
     }
     if let Some(attested) = &account.attested {
         line("provenance", attested.line());
     }
     if let Some(record) = &account.track_record {
         for departure in &record.departures {
-            line("departure", format!("{}: {}", departure.weight.name(), sentence(&departure.clause())));
+            line("risk signal", format!("{}: {}", departure.weight.name(), sentence(&departure.clause())));
         }
         for person in &record.people {
             line("person", sentence(&person.line()));

@@ -4,6 +4,7 @@ use std::path::Path;
 use std::time::{Duration, Instant, SystemTime};
 
 use anyhow::{Context as _, ensure};
+use quorate_manual::say;
 use quorate_node::config::Config;
 use quorate_node::{feed, key};
 use quorate_proto::entry::EntryStatement;
@@ -43,14 +44,15 @@ pub(super) async fn vote(places: &Places, config: &Config, package: &Purl) -> an
         if let Some(asked) = &asked
             && let Some(reason) = failure(places, data, asked)?
         {
-            eprintln!("the attempt failed: {}", clean(&reason));
-            eprintln!("the node tries again by itself; to see when: quorate-node queue --dir {}", data.display());
+            say!("the attempt failed: {}", clean(&reason));
+            say!("the node tries again by itself; to see when: quorate-node queue --dir {}", data.display());
+            say!("to test the node with another package, pass it to `setup --first`");
             return Ok(false);
         }
         ensure!(began.elapsed() < START_MAX || is_running(data), "the node does not run: its log says why");
         if !is_told && let Some(until) = committed(&entries) {
             is_told = true;
-            eprintln!("rebuilt; the result is published when enough other operators have one too, or at {until}");
+            say!("rebuilt; the result is published when enough other operators have one too, or at {}", until.to_next_minute());
         }
         tokio::time::sleep(LOOK_EVERY).await;
     }
@@ -87,8 +89,10 @@ fn enqueue(places: &Places, data: &Path, package: &Purl) -> anyhow::Result<Asked
     let id = serde_json::from_slice::<Value>(&queued.stdout).context("reading the answer of `enqueue`")?["job"].take();
     let known = before.iter().find(|job| job["job"] == id);
     match known.and_then(|job| job["nextAt"].as_str()) {
-        Some(next) => eprintln!("rebuilding {package} has failed before, and the node tries it again at {next}"),
-        None => eprintln!("rebuilding {package}, which can take some minutes"),
+        Some(next) => {
+            say!("rebuilding {package} has failed before, and the node tries it again at {}", next.parse::<Timestamp>()?.to_next_minute());
+        }
+        None => say!("rebuilding {package}, which can take some minutes"),
     }
     Ok(Asked { id, failures: known.and_then(|job| job["failures"].as_u64()).unwrap_or_default() })
 }

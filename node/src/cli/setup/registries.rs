@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use quorate_manual::say;
 use quorate_projects::settings::Registries;
 use quorate_proto::PackageType;
 use quorate_registries::{cargo, go, maven, npm, pypi, secret};
@@ -34,7 +35,7 @@ async fn of_this_user() -> Vec<(PackageType, Url)> {
         if is_alone && secret::header(&address).is_none() {
             addresses.push((kind, address));
         } else {
-            eprintln!(
+            say!(
                 "note: your {} registry has a password or further indexes, so it is not stored: configure it for the user `quorate-node` too",
                 kind.as_str()
             );

@@ -1,5 +1,6 @@
 //! Starts the node: as a service if systemd runs here, and else in the foreground.
 
+use quorate_manual::say;
 use std::fs::{self, File, TryLockError};
 use std::io::IsTerminal as _;
 use std::path::{Path, PathBuf};
@@ -42,7 +43,7 @@ pub(super) fn is_running(data: &Path) -> bool {
 /// Starts the node. Returns it if it runs in the foreground.
 pub(super) fn start(places: &Places) -> anyhow::Result<Option<Attended>> {
     if let Some(reason) = why_not_a_service(places) {
-        eprintln!("{reason}, so the node runs here, until you press Ctrl-C");
+        say!("{reason}, so the node runs here, until you press Ctrl-C");
         // Before the start, so that no request is missed.
         let signals = [signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?];
         let mut command = tokio::process::Command::from(places.program()?);
@@ -56,12 +57,12 @@ pub(super) fn start(places: &Places) -> anyhow::Result<Option<Attended>> {
     if places.service.is_some() {
         // The timer says in time that the certificate ends.
         systemctl(&["enable", "--now", "quorate-node.service", "quorate-node-renew.timer"])?;
-        eprintln!("the node runs as a service; its log: journalctl --unit {SERVICE}");
+        say!("the node runs as a service; its log: journalctl --unit {SERVICE}");
     } else {
         write_unit(places)?;
         systemctl(&["--user", "daemon-reload"])?;
         systemctl(&["--user", "enable", "--now", "quorate-node.service"])?;
-        eprintln!("the node runs as a service, until you log out; to let it go on, run: loginctl enable-linger");
+        say!("the node runs as a service, until you log out; to let it go on, run: loginctl enable-linger");
     }
     Ok(None)
 }

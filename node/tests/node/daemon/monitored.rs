@@ -264,7 +264,9 @@ fn jobs_are_listed_in_the_order_in_which_they_will_run() {
     let modes = fs::read_dir(node.path("data/queue")).unwrap().map(|file| file.unwrap().metadata().unwrap().permissions().mode() & 0o777);
     assert_eq!(modes.collect::<BTreeSet<_>>(), [0o644].into());
     assert!(node.jobs(&["d@1"]).starts_with("ready"));
-    assert_eq!(run(&["queue", "--dir", text(node.dir.path())]).status.code(), Some(2), "not a node's folder");
+    assert_eq!(run(&["queue", "--state", "running", "--dir", text(&node.path("data"))]).status.code(), Some(0));
+    assert_eq!(run(&["queue", "--dir", text(node.dir.path())]).status.code(), Some(0), "the directory of `setup` stands for its data");
+    assert_eq!(run(&["queue", "--dir", text(&node.path("data/queue"))]).status.code(), Some(2), "not a node's folder");
 }
 
 #[test]

@@ -83,7 +83,7 @@ async fn a_feed_from_an_old_backup_is_not_continued_before_a_peer_has_answered()
     let mut child = node.logged(&[]).spawn().unwrap();
     until("the end of the node", || child.try_wait().unwrap().is_some());
     assert_eq!(child.wait().unwrap().code(), Some(2));
-    let command = format!("quorate declare revocation --node {} --since 1 --reason", node.id);
+    let command = format!("quorate incident declare revocation --node {} --since 1 --reason", node.id);
     assert!(node.has_logged(&command), "{}", fs::read_to_string(node.path("log")).unwrap());
 }
 

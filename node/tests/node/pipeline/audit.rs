@@ -101,7 +101,7 @@ async fn a_person_without_any_setup_audits_a_file_and_hands_the_results_on() {
     let digest = Digest::of(&wheel_of("good", "1.0", "x = 1\n")).to_hex();
     home.write("requirements.txt", &format!("good==1.0 --hash=sha256:{digest}\nevil==1.0\n-e .\n"));
     let (code, table, notes) = said(&home.audit(&index, &["requirements.txt"]).output().await.unwrap());
-    assert!(table.contains(" + steal()\n") && table.contains("after a review: quorate-node audit --accept"), "{table}");
+    assert!(table.contains(" + steal()\n") && table.contains("Finding ID: "), "{table}");
     assert!(table.contains("Its rebuild differs in evil/__init__.py, evil-1.0.dist-info/RECORD"), "{table}");
     assert_eq!(
         table.split_inclusive('\n').filter(|line| !line.starts_with(' ')).collect::<String>(),
@@ -116,7 +116,7 @@ async fn a_person_without_any_setup_audits_a_file_and_hands_the_results_on() {
     // The printed commands, word by word.
     let commands: Vec<_> = notes.lines().filter_map(|line| line.trim().strip_prefix("quorate ")).collect();
     let [policy, audit] = commands[..] else { panic!("{notes}") };
-    assert!(policy.starts_with("policy init --operator alice=ed25519:"), "{policy}");
+    assert!(policy.starts_with("trust init --operator alice=ed25519:"), "{policy}");
     let folder = Path::new(env!("CARGO_BIN_EXE_quorate-node")).parent().unwrap();
     let quorate = quorate_tests::programs::program(folder, "quorate");
     let colleague = |words: &str| home.command(quorate.clone(), &words.split(' ').collect::<Vec<_>>());
@@ -125,7 +125,7 @@ async fn a_person_without_any_setup_audits_a_file_and_hands_the_results_on() {
     let (code, table, notes) = said(&colleague(audit).output().await.unwrap());
     assert_eq!(code, Some(1), "{notes}");
     assert!(table.starts_with("FAIL     pkg:pypi/evil@1.0  suspect (high): 1 of 1 operator"), "{table}");
-    assert!(table.ends_with("1 of 2 packages verified; 1 suspect\n"), "{table}");
+    assert!(table.contains("1 of 2 packages verified; 1 suspect\nScan failed. Remove"), "{table}");
 }
 
 #[tokio::test]

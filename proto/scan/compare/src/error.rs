@@ -34,7 +34,7 @@ pub enum InspectError {
     #[error("cannot get the source")]
     Resolve(#[source] Box<ResolveError>),
     /// The user's settings prevent reading the repository: cloning is disabled, or the mirror was last updated before the release.
-    #[error("no result, because the repository cannot be asked: {0}")]
+    #[error("{}", with_code_last(.0))]
     Hidden(String),
     /// Source comparison does not support this package type.
     #[error("only a rebuild can check {0}: a source comparison supports PyPI, npm, cargo, Go and Maven")]
@@ -56,6 +56,14 @@ pub enum InspectError {
         #[source]
         source: std::io::Error,
     },
+}
+
+/// Moves the code that begins an obstacle, such as `no-mirror`, behind the words for people.
+fn with_code_last(obstacle: &str) -> String {
+    match obstacle.split_once(": ") {
+        Some((code, words)) if !code.contains(' ') => format!("{words} [{code}]"),
+        _ => obstacle.to_owned(),
+    }
 }
 
 impl InspectError {

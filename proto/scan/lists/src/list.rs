@@ -81,6 +81,11 @@ impl List {
             let why = why.or_else(|| (list.withdrawn > 0).then(|| "; its records are withdrawn".to_owned())).unwrap_or_default();
             ensure!(list.named.len() + list.digests.len() > entries, "`{}` names no release{why}", path.display());
         }
+        // Advisories can have such patterns. Read as a name, one would match nothing, and the search would pass.
+        for Named { name, origin, .. } in list.named.extract_if(.., |named| named.name.contains('*')) {
+            let (file, line) = origin.rsplit_once(':').and_then(|(file, line)| Some((file, line.parse().ok()?))).unwrap_or((&origin, 1));
+            list.unread.push(Item::unread(Path::new(file), Some(line), format!("`{name}` is a pattern: list each package by its name")));
+        }
         for named in &mut list.named {
             named.normalize_action();
             named.registry = named.registry.take().or_else(|| registry.cloned());

@@ -16,7 +16,7 @@ pub(crate) const PINNED: [(SigstoreInstance, &str); 2] =
 
 /// The reason for a bundle whose authority or log is in none of the roots.
 pub(crate) const UNKNOWN_ROOT: &str = "it is signed under an unknown trust root: the node's roots may be out of date, \
-    and `quorate policy update --roots` refreshes them";
+    and `quorate trust update --roots` refreshes them";
 
 /// Trust roots and keys, ready for use.
 pub struct Trust {

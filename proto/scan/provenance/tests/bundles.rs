@@ -69,7 +69,7 @@ fn a_bundle_of_a_newer_authority_names_the_remedy_and_verifies_under_roots_as_a_
     assert_eq!(under(pinned.texts()).state, Standing::Verified);
     let mut older: Value = serde_json::from_str(&pinned.texts()[0]).unwrap();
     older["certificateAuthorities"].as_array_mut().unwrap().pop();
-    assert_hint(&under(vec![older.to_string(), pinned.texts().remove(1)]), "`quorate policy update --roots`");
+    assert_hint(&under(vec![older.to_string(), pinned.texts().remove(1)]), "`quorate trust update --roots`");
     // Only the instances that a policy trusts are refreshed.
     let asked = |root: Value| Roots::of(&Signers { roots: vec![root.to_string()], ..Signers::default() }).unwrap().repositories().len();
     assert_eq!([pinned.repositories().len(), asked(older), asked(sample("trusted_roots/scaffolding.json"))], [2, 1, 0]);

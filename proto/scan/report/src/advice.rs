@@ -11,6 +11,8 @@ use crate::text::Tone;
 pub const DO_NOT_INSTALL: &str = "Do not install it.";
 /// Introduces the command that finds a release in the user's projects.
 pub const CHECK_AFFECTED: &str = "Check whether you are affected:";
+/// Finds what an advisory covers in the user's projects. A search for one release would miss the others that the advisory names.
+pub const ADVISORY_SEARCH: &str = "quorate scan --verdicts-only";
 /// The step for users who have already installed a release that fails.
 pub const ROTATE_CREDENTIALS: &str = "If it was installed, rotate the credentials that those machines could reach.";
 /// The step that protects other users of a release that fails.
@@ -136,6 +138,12 @@ pub fn suspected_backdoor(command: String) -> Vec<Step> {
     vec![Step::say(DO_NOT_INSTALL), Step::run(CHECK_AFFECTED, command), Step::say(ROTATE_CREDENTIALS), Step::say(REPORT_TO_REGISTRY)]
 }
 
+/// Returns the command that finds a package URL or a digest in the user's projects. It needs neither a policy nor a network.
+pub fn search_command(subject: &str) -> String {
+    let in_any_registry = subject.split('?').next().unwrap_or_default();
+    format!("echo {} > affected.txt && quorate scan --against affected.txt", for_shell(in_any_registry))
+}
+
 /// Returns what to do about a verdict, in order. The list is empty if nothing has to be done.
 ///
 /// `is_held` says whether a risk signal holds the file now. The approval in `proposal` is always the last step, and never the only one.
@@ -167,14 +175,18 @@ pub fn steps_since(verdict: &Verdict, is_held: bool, proposal: Option<&Proposal>
 
 fn for_failure(verdict: &Verdict) -> Vec<Step> {
     let digest = verdict.artifact.digest;
-    let mut steps = suspected_backdoor("quorate audit".to_owned());
+    let package = &verdict.artifact.slot.package;
+    // The search ignores registries, and the public release of the same name may be honest.
+    let subject = if package.qualifier("repository_url").is_some() { digest.to_string() } else { package.to_string() };
+    let search = if verdict.state == State::Compromised { ADVISORY_SEARCH.to_owned() } else { search_command(&subject) };
+    let mut steps = suspected_backdoor(search);
     if verdict.severity == Some(Severity::Low) {
         steps.insert(1, Step::say("Read the differences first, because a difference in data alone often comes from the build."));
     }
-    steps.push(Step::run("Find the packages that were built with it:", format!("quorate affected --digest {digest}")));
+    steps.push(Step::run("Find the packages that were built with it:", format!("quorate incident affected --digest {digest}")));
     if verdict.state == State::Suspect {
-        steps.push(Step::run("Keep the evidence for your report:", format!("quorate bundle {digest} -o suspect.quorate")));
-        let advisory = format!("quorate declare advisory --digest {digest} --id ID --reason TEXT --key FILE");
+        steps.push(Step::run("Keep the evidence for your report:", format!("quorate export bundle {digest} -o suspect.quorate")));
+        let advisory = format!("quorate incident declare advisory --digest {digest} --id ID --reason TEXT --key FILE");
         steps.push(Step::run("If you are a trusted signer, warn others with an advisory:", advisory));
     }
     steps

@@ -1,5 +1,6 @@
 //! The report of an audit, for people and for other programs.
 
+mod listed;
 mod markdown;
 mod sarif;
 mod scan;
@@ -16,7 +17,7 @@ use quorate_tally::passage::{FileAge, Permission, Tolerance};
 use quorate_tally::policy::GateRules;
 use serde::Serialize;
 
-use crate::advice::Decision;
+use crate::advice::{Decision, ROTATE_CREDENTIALS};
 use crate::assessment::{Assessment, OsvCheck};
 use crate::image::ImageSummary;
 use crate::network::NetworkCheck;
@@ -275,6 +276,7 @@ impl Report {
         let is_scan = self.assessments.is_some();
         match format {
             Format::Human if is_scan => self.scan_for_terminal(paint),
+            Format::Human if self.checked.is_some() => self.search_for_terminal(paint),
             Format::Human => self.human(paint),
             Format::Json if is_scan => json_line(&Json { report: self, packages: &self.scanned(), images: &[] }),
             Format::Json => json_line(&Json { report: self, packages: &self.packages, images: &self.images }),
@@ -301,7 +303,7 @@ impl Report {
         self.troubles().chain(self.packages.iter().filter(|row| row.is_accepted))
     }
 
-    /// The last line of a report.
+    /// The line that counts the results.
     fn summary(&self) -> String {
         match &self.since {
             None => self.counts(),
@@ -318,25 +320,11 @@ impl Report {
         let number_of = |status: Status| judged.iter().filter(|one| **one == status).count();
         let others = Status::ALL.into_iter().filter(|status| *status != Status::Verified && number_of(*status) > 0);
         let others: Vec<_> = others.map(|status| format!("{} {status}", number_of(status))).chain(self.other_findings()).collect();
+        if let Some(checked) = self.checked {
+            return self.search_counts(checked, &others.join(", "));
+        }
         let rest = if others.is_empty() { String::new() } else { format!("; {}", others.join(", ")) };
-        let Some(Checked { files, packages, listed }) = self.checked else {
-            return format!("{} of {} verified{rest}", number_of(Status::Verified), count(judged.len(), "package"));
-        };
-        let doubts: Vec<_> = self.packages.iter().filter(|row| row.is(RowState::Unclear) || row.is(RowState::NotRead)).collect();
-        let rest = if self.totals.contains_key(RowState::Listed.name()) {
-            rest
-        } else if !doubts.is_empty() && doubts.iter().all(|row| row.outcome == Outcome::Ignored) {
-            format!("{rest}, accepted by the baseline")
-        } else if !doubts.is_empty() {
-            format!("; a listed package cannot be ruled out{}", rest.replacen(';', ":", 1))
-        } else {
-            format!("; none is listed{}", rest.replacen(';', ", but", 1))
-        };
-        format!(
-            "{} in {} compared with a list of {listed}{rest}",
-            count(packages, "package"),
-            count(files, if self.images.is_empty() { "file" } else { "image" })
-        )
+        format!("{} of {} verified{rest}", number_of(Status::Verified), count(judged.len(), "package"))
     }
 
     /// Counts the rows that judge no package and need attention: `1 not-read`, `2 changed files`.
@@ -431,7 +419,6 @@ impl Report {
         for ((state, fails), number) in shown.iter().filter(|(_, number)| **number > SHOWN_MAX) {
             let _ = writeln!(text, "{}  and {} more: {state}", first_word(*fails), number - SHOWN_MAX);
         }
-        let tone = if self.outcome <= Outcome::Warning { Tone::Good } else { Tone::Head };
         let apart = self.apart().map(|apart| format!("skipped  {apart}\n")).unwrap_or_default();
         if self.outcome == Outcome::Ignored && self.packages.iter().any(|row| row.outcome == Outcome::NotEnoughEvidence) {
             text += "allowed  by --allow-unknown: the packages without enough evidence\n";
@@ -443,7 +430,22 @@ impl Report {
         for row in self.packages.iter().filter(|row| row.is_accepted) {
             let _ = writeln!(text, "accepted {}: {}", plain(&row.package), row.standing());
         }
-        text + &self.files() + &self.sources() + &apart + &paint.tone(tone, &self.summary()) + "\n"
+        if self.troubles().any(|row| row.status().is_some_and(|status| status != Status::Verified)) {
+            text += "details  quorate verify --explain PACKAGE\n";
+        }
+        text + &self.files() + &self.sources() + &apart + &self.summary() + "\n" + &self.conclusion("Remove each suspect release.", paint)
+    }
+
+    /// Returns the last line for a terminal. `remedy` says what to do about a row that fails.
+    fn conclusion(&self, remedy: &str, paint: Paint) -> String {
+        let is_hostile =
+            |row: &Row| row.outcome == Outcome::Violated && (row.is(RowState::Listed) || row.status() == Some(Status::Suspect));
+        let (tone, words) = match self.exit {
+            0 => (Tone::Good, "Scan passed.".to_owned()),
+            _ if self.packages.iter().any(is_hostile) => (Tone::Head, format!("Scan failed. {remedy} {ROTATE_CREDENTIALS}")),
+            _ => (Tone::Head, "Scan failed.".to_owned()),
+        };
+        paint.tone(tone, &words) + "\n"
     }
 }
 

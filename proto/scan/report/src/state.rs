@@ -139,7 +139,7 @@ impl RowState {
     }
 
     /// Whether it is a verdict in which a quorum supports the file.
-    pub(crate) fn is_verified(self) -> bool {
+    pub fn is_verified(self) -> bool {
         matches!(self, Self::Verdict(state) if state.is_verified())
     }
 

@@ -5,7 +5,7 @@
 
 use std::fmt::Write as _;
 
-use quorate_proto::{Timestamp, is_hidden};
+use quorate_proto::is_hidden;
 use serde::Serialize;
 
 /// Foreign text is cut at this number of characters.
@@ -148,12 +148,6 @@ pub fn short(text: &str) -> String {
 /// Returns the first 7 digits of a commit's ID, as git shows it. For display only.
 pub fn short_commit(commit: &str) -> String {
     commit.chars().take(7).collect()
-}
-
-/// A time for people, such as `31 Dec at 09:05 UTC`. It is rounded up to the minute, so that a hold has ended by then.
-pub fn day_and_minute(time: Timestamp) -> String {
-    let rounded = jiff::Timestamp::from_second(time.unix_seconds().saturating_add(59)).unwrap_or(jiff::Timestamp::MAX);
-    rounded.strftime("%-d %b at %H:%M UTC").to_string()
 }
 
 #[cfg(test)]

@@ -68,6 +68,8 @@ pub(crate) struct Decided<'a> {
     pub(crate) result: PackageResult,
     /// The line of `.quorate-accepted` that accepts the finding, or would. `None` if a review cannot clear it.
     pub(crate) acceptance: Option<Acceptance>,
+    /// Whether `--require rebuilt` was given, and the package is not verified.
+    pub(crate) lacks_rebuild: bool,
 }
 
 /// Decides about a package.
@@ -91,7 +93,10 @@ pub(crate) fn decide<'a>(facts: &'a PackageFacts<'a>, criteria: &Criteria<'_>) -
         result.digests.insert(commit);
         reviewed.extend(facts.problems.iter().map(Problem::digest).chain([commit]));
     }
-    let acceptance = Acceptance::of(&result, facts.item, &reviewed).filter(|_| !facts.imported.lacks_comparison);
+    // A line that accepts a cooldown looks like any other, so no acceptance can stand in for a required rebuild.
+    let can_be_rebuilt = !matches!(result.state(), RowState::NotRead | RowState::Git | RowState::Url);
+    let lacks_rebuild = criteria.mode == Mode::StrictScan && !result.state().is_verified() && can_be_rebuilt;
+    let acceptance = Acceptance::of(&result, facts.item, &reviewed).filter(|_| !facts.imported.lacks_comparison && !lacks_rebuild);
     if acceptance.as_ref().is_some_and(|line| criteria.accepted.has(line)) {
         result.accepted_by = Some(AcceptedBy::Review);
     } else if facts.malware.is_empty() && criteria.baseline.accepts(&result, &facts.item.file, facts.entry()) {
@@ -106,7 +111,7 @@ pub(crate) fn decide<'a>(facts: &'a PackageFacts<'a>, criteria: &Criteria<'_>) -
         (_, RowState::NotInstalled | RowState::Path | RowState::Private) => Decision::Skipped,
         _ => Decision::Pass,
     };
-    Decided { facts, decision, result, acceptance }
+    Decided { facts, decision, result, acceptance, lacks_rebuild }
 }
 
 impl Decided<'_> {
@@ -143,14 +148,14 @@ fn add(result: &mut PackageResult, reason: Reason, facts: &PackageFacts<'_>) {
 fn uncheckable_step(facts: &PackageFacts<'_>, criteria: &Criteria<'_>) -> Option<PackageResult> {
     let action = facts.entry().action().filter(|action| action.reference().is_none() && criteria.mode != Mode::Verdicts)?;
     let explanation = action.unchecked_reason().unwrap_or("is a container image, and the contents of images are not checked").to_owned();
-    Some(PackageResult::new(facts.entry(), Reason::UncheckableStep { explanation, must_be_verified: criteria.mode == Mode::StrictAudit }))
+    Some(PackageResult::new(facts.entry(), Reason::UncheckableStep { explanation, must_be_verified: criteria.mode.is_strict() }))
 }
 
 /// Unlike a local directory, a local archive cannot be reviewed in a diff.
 fn local_archive(facts: &PackageFacts<'_>, result: &PackageResult, criteria: &Criteria<'_>) -> Option<Reason> {
     let Origin::LocalArchive { path: Some(path), .. } = facts.entry().origin() else { return None };
     let holds_archives = match criteria.mode {
-        Mode::Scan | Mode::Audit => true,
+        Mode::Scan | Mode::StrictScan | Mode::Audit => true,
         Mode::StrictAudit => criteria.is_of_change,
         Mode::Verdicts => false,
     };
@@ -215,7 +220,7 @@ fn privacy(facts: &PackageFacts<'_>, result: &PackageResult, criteria: &Criteria
             Some(Reason::DependencyConfusion { source: source.clone(), registry: registry.clone() })
         }
         // Exit code 0 of a strict audit means that everything is verified.
-        Some(_) if criteria.mode == Mode::StrictAudit => Some(Reason::PrivateNotVerified),
+        Some(_) if criteria.mode.is_strict() => Some(Reason::PrivateNotVerified),
         Some(_) => Some(Reason::Private),
     }
 }

@@ -7,6 +7,7 @@ use std::time::Duration;
 use anyhow::Context as _;
 use quorate_inspect::inspector::changes::{Before, ChangeQuery, ChangedFile, FileStatus, TextDiff};
 use quorate_lockfile::release::Releases;
+use quorate_manual::say;
 use quorate_projects::settings::{ProjectState, nearest, withheld};
 use quorate_proto::FileName;
 use quorate_proto::action::ActionName;
@@ -50,7 +51,7 @@ pub struct DiffOptions {
 fn trusted_state() -> ProjectState<'static> {
     const DEFAULT_BRANCH: &str = "origin/HEAD";
     if nearest(Some(DEFAULT_BRANCH)).is_ok_and(|merged| nearest(Some("HEAD")).is_ok_and(|own| own != merged)) {
-        eprintln!("note: this branch edits `quorate.toml`, so the settings of {DEFAULT_BRANCH} apply");
+        say!("note: this branch edits `quorate.toml`, so the settings of {DEFAULT_BRANCH} apply");
         return ProjectState::Revision(DEFAULT_BRANCH);
     }
     ProjectState::WorkingTree

@@ -9,6 +9,7 @@ use anyhow::Context as _;
 use futures::future::LocalBoxFuture;
 use quorate_inspect::Services;
 use quorate_inspect::registry::go::GoEnvSource;
+use quorate_manual::say;
 use quorate_report::Report;
 use quorate_report::advice::findings_id;
 use quorate_report::text::count;
@@ -178,7 +179,10 @@ async fn by_checks(
     let newly_accepted = is_accepting.then(|| accept(&decide_all(&facts, project, &project.accepted), invocation)).transpose()?;
     let decided = decide_all(&facts, project, newly_accepted.as_ref().unwrap_or(&project.accepted));
     if let signed @ 1.. = store.count_unverified_signatures() {
-        eprintln!("note: the git signatures of {} were not verified, so they do not show who made the release", count(signed, "package"));
+        say!(
+            "note: {} had a signed tag or commit. The scan did not verify those signatures, and no result relies on them",
+            count(signed, "package")
+        );
     }
     store.trim_cache(options.cache_limit.bytes());
     Ok(print::of_checks(&decided, &store, options.audit.baseline.as_deref(), policy_of_rebuilds))

@@ -13,6 +13,7 @@ use std::path::{Path, PathBuf};
 use quorate_audit::{Installed, Selection};
 use quorate_lockfile::PrivateScopes;
 use quorate_lockfile::project::Item;
+use quorate_manual::say;
 use quorate_projects::settings::withheld;
 use quorate_report::Report;
 use quorate_report::text::visible;
@@ -21,7 +22,7 @@ use quorate_tally::Policy;
 use crate::settings::accepted::{self, Accepted};
 use crate::settings::advice::Advice;
 use crate::settings::file::Settings;
-use crate::settings::options::{Invocation, Mode, ScanOptions};
+use crate::settings::options::{Invocation, ScanOptions};
 use crate::settings::standards::Standards;
 use crate::work::workspace::LazyWorkspace;
 use actions::Resolved;
@@ -60,11 +61,11 @@ pub(crate) async fn for_scan(
     let Invocation { options, sources, policy, mode, .. } = invocation;
     if !options.accept.is_empty() {
         Accepted::read(None)?.add(&options.accept)?;
-        eprintln!("Accepted in {}. Commit that file: scans and audits in this directory obey it.", accepted::FILE);
+        say!("Accepted in {}. Commit that file: scans in this directory obey it.", accepted::FILE);
         return Ok(Start::Accepted);
     }
     let mut audit = options.audit.clone();
-    if mode == Mode::Scan {
+    if mode.is_scan() {
         audit.include_actions_by_default();
     }
     let (packages, paths) = named::split(&audit.files)?;
@@ -200,6 +201,6 @@ fn mark_private(items: &mut [Item], declared: &PrivateScopes, arguments: &[PathB
 /// Prints remarks for people on standard error.
 pub fn tell(notes: &[String]) {
     for note in notes {
-        eprintln!("note: {}", visible(note));
+        say!("note: {}", visible(note));
     }
 }

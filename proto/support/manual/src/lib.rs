@@ -1,10 +1,12 @@
 //! Writes man pages and shell completions of a program, from the definition of its command line.
 //!
-//! In scope: the hidden command `PROGRAM manual FOLDER`, which all our programs have.
+//! In scope: the hidden command `PROGRAM manual FOLDER`, which all our programs have, and the [`wrap`]ping of their output.
 //! Out of scope: the folders in which a system looks for these files. `deploy/packages/build` knows them.
 //!
 //! This crate is internal: see "Libraries" in `CONTRIBUTING.md`.
 #![cfg_attr(doc, doc(hidden))]
+
+pub mod wrap;
 
 use std::ffi::OsString;
 use std::io;

@@ -4,7 +4,6 @@
 use quorate_proto::Timestamp;
 use quorate_proto::track_record::Weight;
 
-use super::waits::minute;
 use super::{ComparedCase, FileAge, FileCase, Gap, Passage, Permission, Tolerance, decide_passage};
 use crate::cooldown::KnownFiles;
 use crate::decision::{Decision, Question};
@@ -36,7 +35,7 @@ impl GateAnswer {
 
     /// Returns [`Self::opens_at`] in the words of a refusal, such as `2027-01-31 12:00 UTC`.
     pub fn opening_minute(&self) -> Option<String> {
-        self.opens_at.map(minute)
+        self.opens_at.map(Timestamp::to_next_minute)
     }
 }
 
@@ -50,7 +49,7 @@ fn decide_with_opening(case: FileCase<'_>, tolerance: Tolerance<'_>) -> (Passage
     let is_stated = |time: &str| passage.remark.as_ref().is_some_and(|remark| remark.contains(time));
     // The remark of a trust downgrade already says what the file needs.
     let needs_review = !case.details.may_pass_by_age() && case.details.departure != Some(Weight::Downgraded);
-    let addition = match opens_at.map(minute) {
+    let addition = match opens_at.map(Timestamp::to_next_minute) {
         Some(time) if !is_stated(&time) => Some(format!("it is not verified, so it passes from {time}")),
         None if needs_review => Some("it is held until a reviewer approves it or the policy has an exception".to_owned()),
         Some(_) | None => None,
@@ -104,7 +103,7 @@ mod tests {
         let facts = CooldownFacts { signals: [DepartureKind::NewCommitter].into(), ..CooldownFacts::default() };
         let case = FileCase::new(disposition, details, FileAge::Since(published)).with_cooldown(Some(&facts));
         let (passage, opens_at) = decide_with_opening(case, tolerance);
-        (passage.remark.unwrap_or_default(), opens_at.map(minute))
+        (passage.remark.unwrap_or_default(), opens_at.map(Timestamp::to_next_minute))
     }
 
     #[test]

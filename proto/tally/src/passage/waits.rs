@@ -47,7 +47,9 @@ fn for_signals(case: FileCase<'_>, tolerance: Tolerance<'_>) -> Option<Wait> {
         None if tolerance.signal_cooldowns.is_some() && length.is_zero() => None,
         None => wait("it has a risk signal, and its age is unknown".to_owned(), None),
         Some(_) if length.is_zero() => None,
-        Some(since) => wait(format!("it has a risk signal, so it waits until {}", minute(since.plus(length))), Some(since.plus(length))),
+        Some(since) => {
+            wait(format!("it has a risk signal, so it waits until {}", since.plus(length).to_next_minute()), Some(since.plus(length)))
+        }
     }
 }
 
@@ -58,7 +60,7 @@ fn for_unchecked(case: FileCase<'_>, tolerance: Tolerance<'_>) -> Option<Wait> {
 }
 
 pub(super) fn unchecked_remark(end: Timestamp) -> String {
-    format!("it has unchecked changes, so it waits until {}", minute(end))
+    format!("it has unchecked changes, so it waits until {}", end.to_next_minute())
 }
 
 /// Returns the wait that applies even if all changes are checked.
@@ -76,14 +78,8 @@ fn for_verified(case: FileCase<'_>, tolerance: Tolerance<'_>) -> Option<Wait> {
 fn for_new_file(case: FileCase<'_>, tolerance: Tolerance<'_>, length: Duration, setting: &str) -> Wait {
     let end = case.waits_since(tolerance.role).map(|since| since.plus(length));
     let remark = match end {
-        Some(end) => format!("it is new, so it waits until {}{setting}", minute(end)),
+        Some(end) => format!("it is new, so it waits until {}{setting}", end.to_next_minute()),
         None => "new files have a cooldown, and the age of this file is unknown".to_owned(),
     };
     Wait { clause: Clause::Fresh, remark, end }
-}
-
-/// A time to the minute, such as `2027-01-31 12:00 UTC`. It is rounded up, so that a wait has ended by then.
-pub(super) fn minute(time: Timestamp) -> String {
-    let text = time.plus(Duration::from_secs(59)).to_string().replace('T', " ");
-    format!("{} UTC", text.rsplit_once(':').map_or(text.as_str(), |(minute, _)| minute))
 }

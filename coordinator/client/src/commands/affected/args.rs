@@ -1,4 +1,4 @@
-//! The arguments of `quorate affected`.
+//! The arguments of `quorate incident affected`.
 
 use std::borrow::Cow;
 use std::path::PathBuf;
@@ -16,18 +16,18 @@ use crate::input::value::{self, Digits};
 /// An artifact is listed if all criteria hold, or if its build used one that is listed.
 #[derive(Debug, clap::Args)]
 #[command(group = clap::ArgGroup::new("criteria").required(true).multiple(true))]
-#[command(override_usage = "quorate affected [OPTIONS] <CRITERIA>...", next_help_heading = "Criteria (all must match)")]
+#[command(override_usage = "quorate incident affected [OPTIONS] <CRITERIA>...", next_help_heading = "Criteria (all must match)")]
 pub(crate) struct Args {
     /// Digest, or digest prefix, of a file that a build used or produced
     #[arg(long, group = "criteria", value_name = "sha256:…", value_parser = value::digits)]
     pub(crate) digest: Option<Digits>,
     /// Package that was rebuilt, or used by the build, such as
     /// `click>=8,<9`. If repeated, one of them must match
-    #[arg(long, group = "criteria", verbatim_doc_comment)]
+    #[arg(long, group = "criteria")]
     pub(crate) purl: Option<Vec<Releases>>,
     /// Any package in this file: OSV records, CSV, plain text,
-    /// a lock file, or the refused packages of an `audit` report
-    #[arg(long, group = "criteria", value_name = "FILE", conflicts_with_all = ["purl", "digest"], verbatim_doc_comment)]
+    /// a lock file, or the refused packages of a scan's report
+    #[arg(long, group = "criteria", value_name = "FILE", conflicts_with_all = ["purl", "digest"])]
     pub(crate) list: Option<PathBuf>,
     /// Ecosystem to assume where the list does not name one
     #[arg(long, value_name = "NAME", requires = "list", value_parser = list::registry)]
@@ -40,7 +40,7 @@ pub(crate) struct Args {
     pub(crate) commit: Option<Commit>,
     /// Tool of the build, such as `gcc`, `gcc 12.2` or `gcc>=12,<13`.
     /// If repeated, one of them must match
-    #[arg(long, group = "criteria", value_name = "NAME[@VERSION]", verbatim_doc_comment)]
+    #[arg(long, group = "criteria", value_name = "NAME[@VERSION]")]
     pub(crate) tool: Option<Vec<ToolQuery>>,
     /// Registry that has the file, or that the build fetched from
     #[arg(long, group = "criteria", value_name = "HOST|URL")]

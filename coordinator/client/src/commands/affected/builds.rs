@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 
 use quorate_proto::{ArtifactId, Digest};
-use quorate_tally::State;
+use quorate_tally::{Disposition, State};
 
 use super::list::{AffectedArtifact, AffectedResult, RowFault};
 use crate::input::criteria::{Criterion, Match};
@@ -15,6 +15,7 @@ use crate::input::criteria::{Criterion, Match};
 pub(super) struct Checked {
     pub(super) artifact: ArtifactId,
     pub(super) state: State,
+    pub(super) disposition: Disposition,
     /// Without matches: it does not match the question itself.
     pub(super) result: AffectedResult,
     /// Files that its build used and that may be affected, each with its description.
@@ -57,7 +58,7 @@ pub(super) fn follow(checked: Vec<Checked>) -> (Vec<AffectedArtifact>, Faults) {
 
 fn gather(results: Vec<Checked>, paths: &mut BTreeMap<ArtifactId, Vec<ArtifactId>>) -> (Vec<AffectedArtifact>, Faults) {
     let (mut affected, mut faults) = (BTreeMap::new(), Vec::new());
-    for Checked { artifact, state, result, otherwise, .. } in results {
+    for Checked { artifact, state, disposition, result, otherwise, .. } in results {
         if result.matches.is_empty() {
             faults.push((artifact, otherwise));
             continue;
@@ -65,6 +66,7 @@ fn gather(results: Vec<Checked>, paths: &mut BTreeMap<ArtifactId, Vec<ArtifactId
         let listed = affected.entry(artifact).or_insert_with_key(|artifact| AffectedArtifact {
             artifact: artifact.clone(),
             state,
+            disposition,
             path: paths.remove(artifact).unwrap_or_default(),
             results: BTreeSet::new(),
         });
@@ -89,6 +91,7 @@ mod tests {
         Checked {
             artifact: artifact(name),
             state: State::Pending,
+            disposition: Disposition::NotEnoughEvidence,
             result: AffectedResult {
                 source_package: None,
                 operator: key.operator_id(),

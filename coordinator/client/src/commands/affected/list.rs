@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_proto::{ArtifactId, Digest, NodeId, OperatorId, Purl, Timestamp};
 use quorate_report::text::count;
-use quorate_tally::State;
+use quorate_tally::{Disposition, State};
 use quorate_verify::session::Session;
 use serde::Serialize;
 
@@ -39,6 +39,8 @@ pub(crate) struct List {
 pub(crate) struct AffectedArtifact {
     pub(crate) artifact: ArtifactId,
     pub(crate) state: State,
+    /// What the user's policy says about the artifact today.
+    pub(crate) disposition: Disposition,
     /// The affected artifacts between the question and this one. The first matches the question, and each was used by the build of
     /// the next; the last one by the build of this artifact. Empty: this artifact matches the question itself.
     pub(crate) path: Vec<ArtifactId>,

@@ -121,7 +121,7 @@ impl Resolved {
         }
         let members: Vec<_> = self.criteria.members.iter().map(Digest::to_string).collect();
         self.gap(&format!("no result has these as a published or used file, and {NO_MEMBERS}"), members.into_iter());
-        self.gap("nobody rebuilt these, and no build used them; `quorate audit --against` finds them in projects", unknown.into_iter());
+        self.gap("nobody rebuilt these, and no build used them; `quorate scan --against` finds them in projects", unknown.into_iter());
         if self.criteria.purl.is_empty() && self.criteria.files.is_empty() && self.criteria.members.is_empty() {
             bail!(QueryError::Nothing(self.gaps.join("; ")));
         }

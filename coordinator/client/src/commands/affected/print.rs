@@ -3,15 +3,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
-use quorate_proto::{ArtifactId, Digest};
-use quorate_report::text::{Paint, Tone, count, json_line, plain};
-use quorate_tally::State;
+use quorate_proto::{ArtifactId, Digest, Timestamp};
+use quorate_report::text::{Paint, count, json_line, plain};
+use quorate_tally::{Disposition, State};
 use serde::Serialize;
 
 use super::list::{AffectedArtifact, AffectedResult, List};
 use crate::output::answer::Answer;
 use crate::output::format::Format;
-use crate::output::render::line;
+use crate::output::render::{artifact_heading, line};
 use crate::output::view::SCHEMA_VERSION;
 
 /// One line of JSON: a signed result about an affected artifact, or the summary at the end.
@@ -51,7 +51,7 @@ impl List {
     /// One line for each signed result, and a summary.
     pub(crate) fn json(&self) -> String {
         let rows = self.artifacts.iter().flat_map(|affected| {
-            let AffectedArtifact { artifact, state, path, results } = affected;
+            let AffectedArtifact { artifact, state, path, results, .. } = affected;
             let line = |result| LineView::Affected { schema_version: SCHEMA_VERSION, artifact, state: *state, result, path };
             results.iter().map(move |result| json_line(&line(result)))
         });
@@ -84,9 +84,10 @@ impl List {
 
 impl AffectedArtifact {
     fn print(&self, text: &mut String, paint: Paint) {
-        let Self { artifact, state, path, results } = self;
-        let state = paint.tone(Tone::Bad, &format!("{:<15}", state.name()));
-        let _ = writeln!(text, "{state} {} of {}, {}", artifact.slot.file, artifact.slot.package, artifact.digest);
+        let Self { artifact, state, disposition, path, results } = self;
+        text.push_str(&artifact_heading(*disposition, artifact, paint));
+        let remark = if *disposition == Disposition::Met { "; it is affected, but passes until an advisory names it" } else { "" };
+        line(text, "state", &format!("{state}{remark}"));
         if !path.is_empty() {
             let steps: Vec<_> = path.iter().map(|step| step.slot.package.to_string()).collect();
             line(text, "through", &format!("{} → this", steps.join(" → ")));
@@ -94,7 +95,8 @@ impl AffectedArtifact {
         let mut seen: BTreeMap<(&str, String), BTreeSet<&str>> = BTreeMap::new();
         for result in results {
             for found in &result.matches {
-                seen.entry((found.place, plain(&found.found))).or_default().insert(&result.name);
+                let shown = found.found.parse().map_or_else(|_| plain(&found.found), Timestamp::to_minute);
+                seen.entry((found.place, shown)).or_default().insert(&result.name);
             }
         }
         for ((place, found), names) in seen {

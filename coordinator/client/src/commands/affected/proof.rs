@@ -88,6 +88,7 @@ impl<'a> Prover<'a> {
         let checked = |matches, used, otherwise| Checked {
             artifact: assessment.verdict.artifact.clone(),
             state: assessment.verdict.state,
+            disposition: assessment.disposition,
             result: AffectedResult::of(self.session, statement, matches),
             used,
             otherwise,

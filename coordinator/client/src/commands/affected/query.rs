@@ -66,7 +66,7 @@ impl QueryError {
         match self {
             Self::Name { nearest, .. } if !nearest.is_empty() => Some(format!("similar names that it knows: {}", listed(nearest))),
             Self::Name { kind: KnownKind::Tool, .. } => {
-                Some("`quorate explain` shows the tools of a result as others spell them".to_owned())
+                Some("`quorate verify --explain` shows the tools of a result as others spell them".to_owned())
             }
             Self::Version { known, .. } if !known.is_empty() => Some(format!("known versions: {}", listed(known))),
             _ => None,

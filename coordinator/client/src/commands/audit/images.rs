@@ -1,4 +1,4 @@
-//! `quorate audit --image`, and `quorate audit -` for the images of Kubernetes objects.
+//! `quorate scan --image`, and `quorate scan --verdicts-only -` for the images of Kubernetes objects.
 
 mod listed;
 mod signing;

@@ -52,7 +52,7 @@ pub(super) fn html(report: &Report<'_>) -> String {
                     (group("Only in A", &a, &survey.only_a, survey.changed.is_empty()))
                     (group("Only in B", &b, &survey.only_b, survey.changed.is_empty()))
                     (passes(report))
-                    footer { p { "The same comparison in a terminal: " code { "quorate compare A B" } } }
+                    footer { p { "The same comparison in a terminal: " code { "quorate diff --files A B" } } }
                 }
             }
         }

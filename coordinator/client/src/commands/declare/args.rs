@@ -1,4 +1,4 @@
-//! The arguments of `quorate declare`.
+//! The arguments of `quorate incident declare`.
 
 use std::path::PathBuf;
 
@@ -12,7 +12,7 @@ use crate::input::value::{digest, pattern};
 pub(crate) enum Declare {
     /// Declare a file or packages as compromised
     Advisory(DeclareAdvisory),
-    /// Approve one exact difference in a file. `quorate vouch` is easier to use
+    /// Approve one exact difference in a file. `quorate incident vouch` is easier to use
     Vouch(DeclareVouch),
     /// Revoke a node of your operator, or all of them
     Revocation(DeclareRevocation),
@@ -30,7 +30,7 @@ pub(crate) struct Signing {
     /// Reason to publish, as a single line
     #[arg(long, value_name = "TEXT")]
     pub(crate) reason: String,
-    /// Your secret key file, as made by `quorate declare key`
+    /// Your secret key file, as made by `quorate incident declare key`
     #[arg(long, value_name = "FILE")]
     pub(crate) key: PathBuf,
     /// Write the declaration to this file, and do not submit it
@@ -42,7 +42,7 @@ pub(crate) struct Signing {
 #[derive(Debug, clap::Args)]
 #[command(group = clap::ArgGroup::new("about").required(true))]
 #[command(
-    override_usage = "quorate declare advisory [OPTIONS] --id <ID> --reason <TEXT> --key <FILE>\n       <--digest <sha256:…>|--package <PATTERN>>"
+    override_usage = "quorate incident declare advisory [OPTIONS] --id <ID> --reason <TEXT> --key <FILE>\n       <--digest <sha256:…>|--package <PATTERN>>"
 )]
 pub(crate) struct DeclareAdvisory {
     /// Digest of the compromised file
@@ -61,13 +61,13 @@ pub(crate) struct DeclareAdvisory {
 /// `declare vouch`.
 #[derive(Debug, clap::Args)]
 #[command(
-    override_usage = "quorate declare vouch [OPTIONS] --digest <sha256:…> --rebuilt <nf1:…|sha256:…> --until <TIME>\n       --id <ID> --reason <TEXT> --key <FILE>"
+    override_usage = "quorate incident declare vouch [OPTIONS] --digest <sha256:…> --rebuilt <nf1:…|sha256:…> --until <TIME>\n       --id <ID> --reason <TEXT> --key <FILE>"
 )]
 pub(crate) struct DeclareVouch {
     /// Digest of the published file
     #[arg(long, value_name = "sha256:…", value_parser = digest)]
     pub(crate) digest: Digest,
-    /// Digest that rebuilds produce (see `quorate explain`)
+    /// Digest that rebuilds produce (see `quorate verify --explain`)
     #[arg(long, value_name = "nf1:…|sha256:…")]
     pub(crate) rebuilt: String,
     /// Expiry, such as 2027-01-31, or 90d for 90 days from now
@@ -100,7 +100,9 @@ pub(crate) struct DeclareRevocation {
 /// `declare retraction`.
 #[derive(Debug, clap::Args)]
 #[command(group = clap::ArgGroup::new("what").required(true))]
-#[command(override_usage = "quorate declare retraction [OPTIONS] --reason <TEXT> --key <FILE>\n       <--statement <sha256:…>|--id <ID>>")]
+#[command(
+    override_usage = "quorate incident declare retraction [OPTIONS] --reason <TEXT> --key <FILE>\n       <--statement <sha256:…>|--id <ID>>"
+)]
 pub(crate) struct DeclareRetraction {
     /// Digest of the signed advisory, approval or attestation
     #[arg(long, group = "what", value_name = "sha256:…", value_parser = digest)]

@@ -87,7 +87,7 @@ async fn of_vouch(server: &Server, vouch: &Vouch) -> Option<Effect> {
     if named.contains(&vouch.rebuilt) {
         return None;
     }
-    let instead = format!("run `quorate vouch {}`", vouch.digest);
+    let instead = format!("run `quorate incident vouch {}`", vouch.digest);
     Some(match Vec::from_iter(named).join(" or ") {
         right if !right.is_empty() => Effect::Never(format!("no rebuild gave {}. Pass --rebuilt {right}, or {instead}", vouch.rebuilt)),
         _ if is_unverified => Effect::Never(format!("the file is not verified, and `--rebuilt` explains only accusations: {instead}")),
@@ -102,7 +102,7 @@ async fn is_unknown(server: &Server, digest: &Digest) -> Option<String> {
 
 async fn of_advisory_on_file(server: &Server, digest: &Digest) -> Option<Effect> {
     let unknown = is_unknown(server, digest).await?;
-    Some(Effect::Unseen(format!("{unknown}. To find everything that was built with it: quorate affected --digest {digest}")))
+    Some(Effect::Unseen(format!("{unknown}. To find everything that was built with it: quorate incident affected --digest {digest}")))
 }
 
 async fn of_advisory_on_packages(server: &Server, pattern: &PurlPattern) -> Option<Effect> {
@@ -110,9 +110,9 @@ async fn of_advisory_on_packages(server: &Server, pattern: &PurlPattern) -> Opti
         return None;
     }
     let built_with = if pattern.as_str().contains('*') {
-        "To find everything that was built with a package: quorate affected --purl PACKAGE".to_owned()
+        "To find everything that was built with a package: quorate incident affected --purl PACKAGE".to_owned()
     } else {
-        format!("To find everything that was built with it: quorate affected --purl {pattern}")
+        format!("To find everything that was built with it: quorate incident affected --purl {pattern}")
     };
     Some(Effect::Unseen(format!("no artifact of {pattern} is known here, so no verdict changes. {built_with}")))
 }

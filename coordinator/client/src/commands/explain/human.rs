@@ -11,10 +11,11 @@ use quorate_proto::result::{Outcome, RebuildResult, Source};
 use quorate_proto::track_record::{DEPARTURES_LISTED_MAX, PEOPLE_LISTED_MAX, Weight};
 use quorate_report::text::{Paint, Tone, plain, sentence, short};
 use quorate_tally::explain::Entry;
+use quorate_tally::file_comparisons::FileComparisons;
 use quorate_tally::finding::{accusation, vouchable};
 use quorate_tally::{Ballot, Grade, Verdict, Vote};
 
-use super::{Explanation, SharedChange, SharedDeparture, SharedDifference, SharedPeople, voting};
+use super::{Explanation, SharedChange, SharedDeparture, SharedDifference, SharedPeople, comparisons, voting};
 use crate::output::render::{self, ballot_tone, line, word};
 
 /// Greatest number of differences in the text. The JSON has all of them.
@@ -34,7 +35,7 @@ const GRADES: &str = "
 ";
 
 /// The explanation as text.
-pub(super) fn text(explanation: &Explanation<'_>, paint: Paint) -> String {
+pub(super) fn text(explanation: &Explanation<'_>, compared: &[FileComparisons], paint: Paint) -> String {
     let mut text = findings(explanation, paint);
     text.push_str(&declared(&explanation.entries));
     text.push_str("\nvotes\n");
@@ -48,6 +49,9 @@ pub(super) fn text(explanation: &Explanation<'_>, paint: Paint) -> String {
     }
     if let Some(grades) = grades(&explanation.assessment.verdict) {
         line(&mut text, "independence", &grades);
+    }
+    for file in compared.iter().filter(|file| file.verdict.artifact == explanation.assessment.verdict.artifact) {
+        let _ = write!(text, "\n{}", comparisons::text(file, paint));
     }
     if let Some(missing) = &explanation.missing {
         let _ = writeln!(text, "\nmissing\n  {missing}");

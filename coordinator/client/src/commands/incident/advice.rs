@@ -35,7 +35,9 @@ pub(super) fn on_cleared(list: &List, decisions: &[Decision], said: &[LoggedDecl
                 || "remove its `[[advisory]]` from your policy".to_owned(),
                 |one| {
                     let (name, statement) = (policy.name_of_signer(&one.signer()), one.digest());
-                    format!("{name} ends that with `quorate declare retraction --statement {statement} --reason cleared --key FILE`")
+                    format!(
+                        "{name} ends that with `quorate incident declare retraction --statement {statement} --reason cleared --key FILE`"
+                    )
                 },
             );
             notes.push(format!("{} is cleared, but advisory {} still blocks it: {remedy}", artifact.slot.file, notice.id));
@@ -44,7 +46,7 @@ pub(super) fn on_cleared(list: &List, decisions: &[Decision], said: &[LoggedDecl
     let more = blocked.len().saturating_sub(SHOWN_MAX);
     notes.extend((more > 0).then(|| {
         format!(
-            "advisories still block {} that are cleared: `quorate declare retraction --id ID` ends a whole one",
+            "advisories still block {} that are cleared: `quorate incident declare retraction --id ID` ends a whole one",
             count(more, "further file")
         )
     }));

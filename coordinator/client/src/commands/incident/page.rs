@@ -14,7 +14,7 @@ use crate::commands::affected::list::AffectedArtifact;
 use crate::log::declarations::LoggedDeclaration;
 use crate::output::exit::Exit;
 
-/// The design of `quorate compare`, and what this page adds.
+/// The design of `quorate diff --files`, and what this page adds.
 const STYLE: &str = concat!(include_str!("../compare/page.css"), include_str!("page.css"));
 
 /// Greatest number of artifacts on the page. The other files have all.
@@ -54,11 +54,11 @@ fn head(report: &Report<'_>, name: &str) -> Markup {
         section.verdict.(tone) {
             h1 { (name) }
             p.numbers {
-                (count(now.all(), "artifact")) " affected: " (now.condemned) " condemned, " (now.open) " open, " (now.cleared) " cleared"
+                (count(now.all(), "artifact")) " affected: " (now.condemned) " tainted, " (now.open) " open, " (now.cleared) " cleared"
             }
             dl {
                 dt { "Question" } dd { code.break { (plain(&report.list.question)) } }
-                dt { "Asked" } dd { (now.asked_at) }
+                dt { "Asked" } dd { (now.asked_at.to_minute()) }
                 dt { "Policy" } dd { code.break { (report.list.policy) } }
             }
         }
@@ -74,16 +74,16 @@ fn timeline(answers: &[Count]) -> Markup {
         section {
             h2 { "Progress" }
             table.card {
-                thead { tr { th { "Asked" } th.num { "Condemned" } th.num { "Open" } th.num { "Cleared" } th.bars aria-hidden="true" {} } }
+                thead { tr { th { "Asked" } th.num { "Tainted" } th.num { "Open" } th.num { "Cleared" } th.bars aria-hidden="true" {} } }
                 tbody {
                     @for answer in answers {
                         tr {
-                            td { (answer.asked_at) }
+                            td { (answer.asked_at.to_minute()) }
                             td.num { (answer.condemned) }
                             td.num { (answer.open) }
                             td.num { (answer.cleared) }
                             td.bars aria-hidden="true" {
-                                span.condemned style=(width(answer.condemned)) {}
+                                span.tainted style=(width(answer.condemned)) {}
                                 span.open style=(width(answer.open)) {}
                                 span.cleared style=(width(answer.cleared)) {}
                             }
@@ -108,7 +108,7 @@ fn actions(report: &Report<'_>) -> Markup {
         @if !report.record.orders.is_empty() {
             section {
                 h2 { "Orders" span.number { (report.record.orders.len()) } }
-                p.lead { "Signed requests for rebuilds. " code { "quorate order status" } " shows how nodes follow them." }
+                p.lead { "Signed requests for rebuilds. " code { "quorate incident order status" } " shows how nodes follow them." }
                 ul.card { @for order in &report.record.orders { li { code.break { (order) } } } }
             }
         }
@@ -122,7 +122,7 @@ fn declared(report: &Report<'_>, said: &LoggedDeclaration) -> Markup {
         li {
             p { span.kind { (state) } " " code.break { (plain(&declaration.subject().name)) } }
             p.detail {
-                (plain(declaration.reason())) " · signed " (declaration.signed_at()) " by "
+                (plain(declaration.reason())) " · signed " (declaration.signed_at().to_minute()) " by "
                 (plain(&report.policy.name_of_signer(&declaration.signer()))) " · log index " (said.log_index)
             }
         }

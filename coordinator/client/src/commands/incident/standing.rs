@@ -104,7 +104,7 @@ fn says_what_counts(envelope: &[u8]) -> bool {
 impl Standing {
     pub(super) const fn word(self) -> &'static str {
         match self {
-            Self::Condemned => "condemned",
+            Self::Condemned => "tainted",
             Self::Open => "open",
             Self::Cleared => "cleared",
         }

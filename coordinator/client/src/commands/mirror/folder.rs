@@ -21,7 +21,7 @@ impl Folder {
         let lock = File::open(path).ok();
         match lock.as_ref().map(File::try_lock) {
             Some(Ok(())) => sweep(path).with_context(|| format!("removing unfinished files from `{}`", path.display()))?,
-            Some(Err(TryLockError::WouldBlock)) => bail!("another `quorate mirror` is writing to `{}`", path.display()),
+            Some(Err(TryLockError::WouldBlock)) => bail!("another `quorate log mirror` is writing to `{}`", path.display()),
             Some(Err(TryLockError::Error(_))) | None => {}
         }
         Ok(Self { path: path.to_owned(), _lock: lock })

@@ -1,4 +1,4 @@
-//! `quorate mirror --follow`: keeps a copy current until the process is stopped. `docs/spec/storage.md`.
+//! `quorate log mirror --follow`: keeps a copy current until the process is stopped. `docs/spec/storage.md`.
 
 use std::time::Duration;
 

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
 use quorate_proto::{ArtifactId, ArtifactSlot, Digest, NodeId, OperatorId, Timestamp};
+use quorate_report::advice::Decision;
 use quorate_report::text::plain;
 use quorate_tally::{Mark, MarkKind, Policy};
 use quorate_tlog::Checkpoint;
@@ -226,10 +227,16 @@ impl PassView {
     }
 
     pub(super) fn human(&self) -> String {
-        let outcome = if self.findings.is_empty() { "ok" } else { "VIOLATION" };
+        let outcome = match self.exit() {
+            Exit::Met => Decision::Pass,
+            Exit::NotEnoughEvidence => Decision::Hold,
+            Exit::Violated => Decision::Fail,
+            Exit::Failed => Decision::Error,
+        };
         let made = self.verdicts - self.other_engines;
         let mut text = format!(
-            "{outcome}  {} at size {}: {} results, {made} of {} verdicts recomputed\n",
+            "{}  {} at size {}: {} results, {made} of {} verdicts recomputed\n",
+            outcome.label(),
             plain(&self.origin),
             self.size,
             self.results,
@@ -271,13 +278,17 @@ impl PassView {
             drill.write(&mut text);
         }
         for FollowerView { name, tasks, .. } in &self.followers {
-            let _ = writeln!(text, "  FOLLOWER {}: none of its votes on {tasks} tasks was ever blind or witnessed", plain(name));
+            let _ = writeln!(
+                text,
+                "WARN  The operator {} may copy other operators: none of its votes on {tasks} files is proven to be independent",
+                plain(name)
+            );
         }
         for mark in self.marks.iter().take(MARKS_SHOWN) {
             mark.write(&mut text);
         }
         if self.mark_count > MARKS_SHOWN {
-            let _ = writeln!(text, "  and {} more marks", self.mark_count - MARKS_SHOWN);
+            let _ = writeln!(text, "  and {} more warnings", self.mark_count - MARKS_SHOWN);
         }
         for view in &self.views {
             let size = view.size.map_or(String::new(), |size| format!(" (size {size})"));
@@ -295,7 +306,7 @@ impl DrillView {
             || format!("{} known to be wrong: {}", self.artifact.digest, plain(&self.reason)),
             |void| format!("void: {}", plain(void)),
         );
-        let _ = writeln!(text, "  drill {file} of {package}, opened as entry {}; {state}", self.opened);
+        let _ = writeln!(text, "  canary test with {file} of {package}, opened as entry {}; {state}", self.opened);
     }
 }
 
@@ -303,7 +314,7 @@ impl MarkView {
     fn write(&self, text: &mut String) {
         let (file, package) = (plain(self.slot.file.as_str()), plain(&self.slot.package.to_string()));
         let shown_by = self.shown_by.last().map_or(String::new(), |digest| format!(", shown by {digest}"));
-        let _ = writeln!(text, "  MARK {} of {}: {file} of {package}{shown_by}", self.kind, plain(&self.name));
+        let _ = writeln!(text, "WARN  The operator {} {}: {file} of {package}{shown_by}", plain(&self.name), self.kind.meaning());
     }
 }
 

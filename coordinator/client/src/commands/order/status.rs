@@ -1,4 +1,4 @@
-//! `quorate order status`: shows how nodes follow the orders in force. The numbers are the coordinator's; `verify` checks results.
+//! `quorate incident order status`: shows how nodes follow the orders in force. The numbers are the coordinator's; `verify` checks results.
 
 use std::fmt::Write as _;
 
@@ -98,7 +98,8 @@ impl Progress {
         let Order { until, reason, .. } = &self.order;
         let (done, releases) = (self.done(), count(self.releases.len(), "release"));
         let result = if self.is_repeated() { "new result" } else { "result" };
-        let mut text = format!("{done} of {releases} with a {result}  {}, by {}, until {until}\n", plain(reason), plain(&self.name));
+        let mut text =
+            format!("{done} of {releases} with a {result}  {}, by {}, until {}\n", plain(reason), plain(&self.name), until.to_minute());
         for release in &self.releases {
             if release.files.is_empty() {
                 let _ = writeln!(text, "  {} {}", paint.tone(Tone::Faint, &format!("{:<15}", "waiting")), release.package);

@@ -1,4 +1,4 @@
-//! `quorate policy check`: shows step by step how a policy reaches its verdict.
+//! `quorate verify --explain=policy`: shows step by step how a policy reaches its verdict.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;

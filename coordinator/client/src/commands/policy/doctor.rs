@@ -1,9 +1,9 @@
-//! `quorate policy doctor`: finds the smallest groups of operators that could fake a verdict, or block all verdicts.
+//! `quorate trust doctor`: finds the smallest groups of operators that could fake a verdict, or block all verdicts.
 
 use std::fmt::Write as _;
 
 use quorate_proto::Digest;
-use quorate_report::text::{Paint, Tone, count, plain};
+use quorate_report::text::{Paint, Tone, count, plain, visible};
 use quorate_tally::doctor::{Coalitions, Known};
 use quorate_tally::{Diagnosis, Policy, examine};
 use serde::Serialize;
@@ -11,7 +11,7 @@ use serde::Serialize;
 use crate::output::answer::Answer;
 use crate::output::exit::Exit;
 use crate::output::format::Format;
-use crate::output::render::{line, lines};
+use crate::output::render::line;
 use crate::output::view::json_answer;
 
 /// Greatest number of groups in the text. The JSON has all that were found.
@@ -56,26 +56,26 @@ fn human(policy: &Policy, rules: &[Diagnosis], paint: Paint) -> String {
         let tone = if diagnosis.fool.size == 1 { Tone::Bad } else { Tone::Good };
         sets(&mut text, "can fool it", &diagnosis.fool, paint, tone);
         sets(&mut text, "can stall it", &diagnosis.stall, paint, Tone::Unsure);
-        people(&mut text, "can excuse", &diagnosis.excuse, "differences that operators found");
-        people(&mut text, "can condemn", &diagnosis.condemn, "any artifact");
+        people(&mut text, "can approve", &diagnosis.excuse, "differences that operators found");
+        people(&mut text, "can block", &diagnosis.condemn, "any artifact with an advisory");
         if diagnosis.trusts_uploader {
             let remedy = if policy.version() < 5 { "set `version = 5`, and leave" } else { "leave" };
-            lines(&mut text, "weak source", "a match with the source distribution counts, which a stolen token can upload too");
-            lines(&mut text, "", &format!("{remedy} `source-distribution` out of `allow.sources`"));
+            line(&mut text, "weak source", "a match with the source distribution counts, which a stolen token can upload too");
+            line(&mut text, "", &format!("{remedy} `source-distribution` out of `allow.sources`"));
         }
     }
     let mut lower: Vec<_> = policy.joins().iter().rev().filter(|join| join.threshold < policy.threshold()).collect();
     lower.dedup_by_key(|join| join.threshold);
     for join in lower {
         let words = format!("threshold {} of {} for results before log index {}", join.threshold, join.members, join.index);
-        lines(&mut text, "before a join", &words);
+        line(&mut text, "earlier", &words);
     }
     text
 }
 
 fn people(text: &mut String, label: &str, names: &[String], what: &str) {
     if !names.is_empty() {
-        lines(text, label, &format!("{what}; each of them alone: {}", plain(&names.join(", "))));
+        line(text, label, &format!("{what}; each of them alone: {}", visible(&names.join(", "))));
     }
 }
 
@@ -90,7 +90,7 @@ fn sets(text: &mut String, label: &str, found: &Coalitions, paint: Paint, tone: 
     line(text, label, &paint.tone(tone, &size));
     // An empty set means that nobody is needed, which the line above has said.
     for set in found.sets.iter().filter(|set| !set.0.is_empty()).take(SETS_SHOWN_MAX) {
-        lines(text, "", &plain(&set.to_string()));
+        line(text, "", &visible(&set.to_string()));
     }
     if found.sets.len() > SETS_SHOWN_MAX || found.known == Known::Some {
         line(text, "", &paint.tone(Tone::Faint, "and others"));

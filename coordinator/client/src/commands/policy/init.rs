@@ -1,4 +1,4 @@
-//! `quorate policy init`: writes a first policy with comments, from a coordinator's policy or from a list of operators.
+//! `quorate trust init`: writes a first policy with comments, from a coordinator's policy or from a list of operators.
 //!
 //! A coordinator's policy is taken over with all of its rules, and raised to version 6 if it is older. Its owner could have put
 //! anybody into it: the comments ask the user to compare the keys.
@@ -31,7 +31,7 @@ const VERSION: u32 = 6;
 const HEAD: &str = "\
 # Whose results count, and how many operators must agree. SOURCE
 # Compare each key with the one that its operator publishes, and remove whoever you do not trust.
-# `quorate policy doctor` then says who could fool this policy. Unknown keys are refused, so no typing error goes unnoticed.
+# `quorate trust doctor` then says who could fool this policy. Unknown keys are refused, so no typing error goes unnoticed.
 ";
 
 /// What a user may want next.
@@ -57,7 +57,7 @@ const NO_LOG: &str = "\
 ";
 
 /// The warning about a threshold of 1.
-pub(super) const LONE: &str = "warning: the threshold is 1, so a single operator decides every verdict: once the network has a higher one, run `quorate policy update`";
+pub(super) const LONE: &str = "warning: the threshold is 1, so a single operator decides every verdict: once the network has a higher one, run `quorate trust update`";
 
 /// `policy init`.
 #[derive(Debug, clap::Args)]
@@ -97,6 +97,9 @@ pub(crate) async fn run(args: &Args, server: Option<&str>, usual: Option<PathBuf
             for voter in policy.voters() {
                 line(&mut text, &voter.name, &voter.operator.to_string());
             }
+            for signer in signers(&policy) {
+                line(&mut text, "signer", &visible(&describe_signer(&signer)));
+            }
             if let Some(log) = policy.log() {
                 line(&mut text, "log", &visible(&log.key));
             }
@@ -107,6 +110,19 @@ pub(crate) async fn run(args: &Args, server: Option<&str>, usual: Option<PathBuf
     let mut notes = vec!["compare each key with the one that its operator publishes, before you rely on this policy".to_owned()];
     notes.extend((threshold == 1).then(|| LONE.to_owned()));
     Ok(Answer { stdout, notes, exit: Exit::Met })
+}
+
+/// Returns the policy's `[[person]]` tables.
+pub(super) fn signers(policy: &Policy) -> Vec<toml::Value> {
+    let keys: toml::Table = policy.text().parse().unwrap_or_default();
+    keys.get("person").and_then(toml::Value::as_array).cloned().unwrap_or_default()
+}
+
+fn describe_signer(signer: &toml::Value) -> String {
+    let text = |key: &str| signer.get(key).and_then(toml::Value::as_str).unwrap_or_default();
+    let list = |key: &str| Some(signer.get(key)?.as_array()?.iter().filter_map(toml::Value::as_str).collect::<Vec<_>>().join(", "));
+    let scope = list("packages").map(|packages| format!(" for {packages}")).unwrap_or_default();
+    format!("{} {}, who may: {}{scope}", text("name"), text("key"), list("may").unwrap_or_default())
 }
 
 /// The text of the coordinator's policy.

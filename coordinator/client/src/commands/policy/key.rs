@@ -1,4 +1,4 @@
-//! `quorate policy key`: exports the public key of the policy's log as PEM.
+//! `quorate export log-key`: exports the public key of the policy's log as PEM.
 //!
 //! Tools that verify Sigstore bundles or SLSA summaries need it.
 

@@ -1,4 +1,4 @@
-//! `quorate policy update --roots`: fetches Sigstore's current trust roots for the policy's `[provenance]`.
+//! `quorate trust update --roots`: fetches Sigstore's current trust roots for the policy's `[provenance]`.
 
 use std::path::PathBuf;
 

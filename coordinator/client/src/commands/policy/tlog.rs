@@ -1,4 +1,4 @@
-//! `quorate policy tlog`: exports the log and witnesses of a policy as a C2SP tlog-policy.
+//! `quorate export tlog-policy`: exports the log and witnesses of a policy as a C2SP tlog-policy.
 //!
 //! Other tools need it to check the proof in a bundle. It contains nothing about operators and votes.
 

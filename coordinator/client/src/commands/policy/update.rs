@@ -1,4 +1,4 @@
-//! `quorate policy update`: shows how the coordinator's members or Sigstore's trust roots differ from the user's, and takes them over after a yes.
+//! `quorate trust update`: shows how the coordinator's members or Sigstore's trust roots differ from the user's, and takes them over after a yes.
 
 use std::io::{self, IsTerminal as _};
 use std::path::PathBuf;
@@ -131,9 +131,7 @@ fn differences(before: &[String], after: &[String]) -> Vec<String> {
 
 fn members(policy: &Policy) -> Vec<String> {
     let operators = policy.voters().iter().map(|voter| format!("operator {} {}", voter.name, voter.operator));
-    let keys: toml::Table = policy.text().parse().unwrap_or_default();
-    let people = keys.get("person").and_then(toml::Value::as_array).into_iter().flatten();
-    operators.chain(people.map(|person| format!("person {person}"))).collect()
+    operators.chain(init::signers(policy).iter().map(|person| format!("person {person}"))).collect()
 }
 
 fn agrees(changes: &str) -> io::Result<bool> {

@@ -23,7 +23,7 @@ const SERVER_VARIABLE: &str = "QUORATE_SERVER";
 #[derive(Debug, clap::Args)]
 #[group(skip)]
 pub(super) struct ServerOptions {
-    /// Ask this coordinator first [default: `QUORATE_SERVER`]
+    /// Coordinator to ask [default: `QUORATE_SERVER`]
     #[arg(long, value_name = "URL", alias = "coordinator")]
     server: Option<String>,
     /// Ask no coordinator, even if one is configured

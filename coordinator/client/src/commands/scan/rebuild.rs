@@ -15,10 +15,11 @@ use quorate_scan::work::runner::Interrupted;
 use quorate_scan::{Rebuilds, SourceOptions};
 use tokio::io::AsyncWriteExt as _;
 
+use crate::node::{self, PROGRAM};
+
 /// The heading of [`RebuildOptions`] in the help.
 pub(super) const HEADING: &str = "With --rebuild";
 
-const PROGRAM: &str = "quorate-node";
 const COMMAND: [&str; 2] = ["audit", "--listed-files"];
 
 /// The options that `quorate-node` gets besides [`RebuildOptions`] and [`SourceOptions`].
@@ -80,21 +81,11 @@ pub(super) struct Node {
 }
 
 impl Node {
-    /// Finds `quorate-node`. `which` is the value of `--rebuild`, `scan` the definition of the command, and `typed` what the user gave it.
-    pub(super) fn find(which: &str, paths: &[PathBuf], scan: &clap::Command, typed: &clap::ArgMatches) -> anyhow::Result<Self> {
-        anyhow::ensure!(
-            cfg!(target_os = "linux"),
-            "--rebuild needs Linux, because packages are built in a Linux sandbox. Scan without --rebuild here, or run it in CI"
-        );
-        let program = program().with_context(|| {
-            format!(
-                "--rebuild needs `{PROGRAM}`, which is not installed. Install it with `cargo install --locked --path node` in a clone of \
-                 Quorate's repository, or scan without --rebuild"
-            )
-        })?;
+    /// Finds `quorate-node`. `scan` is the definition of the command, and `typed` what the user gave it.
+    pub(super) fn find(which: Rebuilds, paths: &[PathBuf], scan: &clap::Command, typed: &clap::ArgMatches) -> anyhow::Result<Self> {
         Ok(Self {
-            which: if which == "all" { Rebuilds::All } else { Rebuilds::Needed },
-            program,
+            which,
+            program: node::find("--rebuild")?,
             options: forwarded_options(scan, typed),
             paths: paths.to_vec(),
             writes_results: typed.contains_id("results"),
@@ -148,12 +139,6 @@ pub(super) fn typed_options<'a>(scan: &'a clap::Command, typed: &'a clap::ArgMat
 
 fn typed_arguments<'a>(scan: &'a clap::Command, typed: &'a clap::ArgMatches) -> impl Iterator<Item = &'a clap::Arg> {
     scan.get_arguments().filter(|option| typed.value_source(option.get_id().as_str()) == Some(ValueSource::CommandLine))
-}
-
-/// Prefers the program beside this one, because that belongs to the same release.
-fn program() -> Option<PathBuf> {
-    let beside = std::env::current_exe().ok().map(|own| own.with_file_name(PROGRAM));
-    beside.filter(|path| path.is_file()).or_else(|| quorate_programs::find(PROGRAM).ok())
 }
 
 /// Writes out again the options that the user typed, and that a build depends on.

@@ -12,7 +12,7 @@ use quorate_verify::assess::Assessment;
 use serde::Serialize;
 
 use crate::log::declarations::Sent;
-use crate::output::render::{line, lines};
+use crate::output::render::line;
 
 /// Most members in one declaration. So many fit into its envelope with the longest names that nodes sign.
 const MEMBERS_MAX: usize = 12;
@@ -93,9 +93,9 @@ impl Draft {
             line(&mut text, "holds for", "every release that differs in nothing else");
         }
         for WholeFile { name, because } in self.files.values() {
-            lines(&mut text, "whole file", &format!("{}, and no other release: {}", plain(name), because.meaning()));
+            line(&mut text, "whole file", &format!("{}, and no other release: {}", plain(name), because.meaning()));
         }
-        line(&mut text, "until", &self.until.map_or_else(|| "it is withdrawn".to_owned(), |until| until.to_string()));
+        line(&mut text, "until", &self.until.map_or_else(|| "it is withdrawn".to_owned(), Timestamp::to_minute));
         line(&mut text, "reason", &plain(&self.reason));
         text
     }
@@ -104,7 +104,7 @@ impl Draft {
     pub(super) fn outcome(sent: &[Sent]) -> String {
         let mut text = String::new();
         line(&mut text, "log index", &sent.iter().map(|one| one.log_index.to_string()).collect::<Vec<_>>().join(", "));
-        let _ = writeln!(text, "To take it back, run the same command with --withdraw.");
+        let _ = writeln!(text, "To take it back, run the same command with --withdraw, and without --id or --until.");
         text
     }
 

@@ -16,7 +16,7 @@ use quorate_verify::claim::{LogCheck, Opinion, VerdictCheck};
 use quorate_verify::session::Session;
 use serde::Serialize;
 
-use crate::output::render::{line, lines};
+use crate::output::render::line;
 
 /// How long the coordinator may take to log a verdict that counts a new vouch.
 const VERDICT_WAIT_MAX: Duration = Duration::from_secs(10);
@@ -68,7 +68,7 @@ impl Outlook {
             line(&mut text, "gate", &format!("{headline} for {}", plain(file)));
             line(&mut text, "", &plain(reason));
         }
-        lines(&mut text, "assumes", &self.assumes);
+        line(&mut text, "assumes", &self.assumes);
         text
     }
 }
@@ -106,7 +106,7 @@ fn assumptions(policy: &Policy) -> String {
     format!(
         "a gate with your policy: mode={mode}, unknown={unknown}, wait_days={days}, verified_wait_hours={hours}{tables}. Ages count from \
          the times that the rebuilders report. If the registry's index has no upload time, the gate uses Last-Modified or its first \
-         request instead, so it may open at another time. A running gate may take a minute to notice a vouch."
+         request instead, so it may open at another time. A running gate may take a minute to notice an approval."
     )
 }
 
@@ -128,5 +128,7 @@ pub(super) async fn await_verdicts(session: &Session, files: &[ArtifactId]) -> a
 /// Without a log in the policy, the coordinator's verdict does not matter to the gate.
 fn is_outdated(file: &Assessment) -> bool {
     let Some(logged) = file.logged else { return file.log == LogCheck::Missing };
-    logged != file.verdict.state || matches!(file.opinion, Opinion::Says { check: VerdictCheck::Older { .. }, .. })
+    // An approval of a risk signal changes no state. The conclusion keeps the signal until the logged verdict has lost it too.
+    let has_stale_signal = file.verdict.departure.is_none() && file.conclusion.details.departure.is_some();
+    has_stale_signal || logged != file.verdict.state || matches!(file.opinion, Opinion::Says { check: VerdictCheck::Older { .. }, .. })
 }

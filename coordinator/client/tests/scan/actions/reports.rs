@@ -99,7 +99,7 @@ fn no_environment_variable_conflicts_with_accepting_a_finding() {
     let project = WorkflowProject::default();
     project.uses(&[&pinned(&project.host.docker("acme/boxed"), "v1.0.0")]);
     let text = screen(&project, &[], 3);
-    let finding = text.split("--accept '").nth(1).and_then(|rest| rest.split('\'').next()).unwrap();
+    let finding = quorate_tests::project::first_finding(&text);
     let mut command = project.world.command(crate::QUORATE);
     command.env("QUORATE_CACHE_DIR", project.world.path("cache")).env("QUORATE_CACHE_LIMIT", "1GB");
     let (code, _, notes) = run(command.env("QUORATE_SERVER", &project.world.server.url).args(["scan", "--accept", finding]));

@@ -3,7 +3,7 @@
 use maud::{Markup, html};
 use quorate_proto::account::{Account, Change, Report};
 
-use crate::serve::dashboard::{diff, words};
+use crate::serve::dashboard::{diff, git_links, words};
 
 pub(super) fn render(account: &Account, report: Option<&Report>) -> Markup {
     // Several fields of one manifest share its diff.
@@ -48,11 +48,14 @@ fn basis(account: &Account) -> Markup {
     let origins = account.members;
     html! {
         dl {
-            @for (label, value) in [("Repository", &account.repository), ("Repository in its metadata", &account.named_repository), ("Commit", &account.commit)] {
-                @if let Some(value) = value { dt { (label) } dd { code { (words::plain(value, 160)) } } }
-            }
+            @let repository = account.repository.as_deref();
+            @if let Some(url) = repository { dt { "Repository" } dd class="break" { (git_links::repository(url)) } }
+            // An attacker may have written this URL, so it is no link.
+            @if let Some(url) = &account.named_repository { dt { "Repository in its metadata" } dd { code { (words::plain(url, 160)) } } }
+            @if let Some(commit) = &account.commit { dt { "Commit" } dd { (git_links::commit(repository, commit)) } }
             @if let Some(earlier) = &account.predecessor {
-                dt { "Previous release" } dd class="break" { (words::plain(&earlier.version, 60)) ", commit " code { (words::short(&earlier.commit)) } }
+                dt { "Previous release" }
+                dd class="break" { (words::plain(&earlier.version, 60)) ", commit " (git_links::commit(repository, &earlier.commit)) }
             }
             dt { "Files" }
             dd {

@@ -34,7 +34,7 @@ pub enum ToolchainError {
     #[error("downloading a toolchain failed")]
     Registry(#[from] RegistryError),
     /// The node's registry does not offer the tool at all. That says nothing about a release.
-    #[error("the registry has no package {0}: let it serve that package, or use the machine's own toolchains")]
+    #[error("the registry has no package {0}: let it serve that package, or use the machine's own toolchains (--machine-toolchains)")]
     NotOffered(String),
     /// The downloaded tarball cannot be unpacked.
     #[error("unpacking a toolchain failed")]

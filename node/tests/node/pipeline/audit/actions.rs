@@ -89,7 +89,7 @@ fn a_finding_of_a_rebuild_fails_later_scans_until_it_is_accepted_or_a_rebuild_wi
     }
     rebuild(&project, &[], 1);
 
-    let finding = found.split("--accept '").nth(1).and_then(|rest| rest.split('\'').next()).unwrap();
+    let finding = quorate_tests::project::first_finding(&found);
     assert_eq!(scan(&["--accept", finding]).0, Some(0));
     assert_eq!(scan(&[]).0, Some(0));
     std::fs::remove_file(project.world.path("project").join(".quorate-accepted")).unwrap();

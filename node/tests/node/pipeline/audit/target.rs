@@ -61,7 +61,7 @@ async fn a_file_for_another_machine_is_listed_apart_and_blocks_only_once_it_is_k
     }
 
     // A colleague's results do not say what the other hashes are, but the index does.
-    let operator = notes.lines().find_map(|line| line.trim().strip_prefix("quorate policy init --operator ")).unwrap();
+    let operator = notes.lines().find_map(|line| line.trim().strip_prefix("quorate trust init --operator ")).unwrap();
     let folder = std::path::Path::new(env!("CARGO_BIN_EXE_quorate-node")).parent().unwrap();
     let quorate = quorate_tests::programs::program(folder, "quorate");
     let colleague = async |arguments: &[&str]| said(&home.command(quorate.clone(), arguments).output().await.unwrap());

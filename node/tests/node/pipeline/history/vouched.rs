@@ -93,7 +93,7 @@ async fn a_reviewer_clears_a_difference_and_a_move_once() {
         &[("demo/built.py", "built = '1.3'\n"), ("INFO/METADATA", "Requires-Dist: helper\n")],
     ));
     let page = reqwest::Client::builder().no_proxy().build().unwrap().get(format!("{}/artifact/{file}", network.address)).send().await;
-    assert!(page.unwrap().text().await.unwrap().contains("<code>quorate vouch pkg:pypi/demo@1.3</code>"));
+    assert!(page.unwrap().text().await.unwrap().contains("<code>quorate incident vouch pkg:pypi/demo@1.3</code>"));
     network.vouch("1.3", "demo/built.py with content").await;
     network.await_state("1.3", "explained").await;
     network.examine("1.4", "explained").await;

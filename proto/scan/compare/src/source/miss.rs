@@ -7,7 +7,7 @@ use crate::repository::GitError;
 use crate::repository::answer::Answer;
 
 /// The part of an error message that names the settings which disable cloning.
-const SWITCHES: &str = "see `source.git_direct`, `--no-git-direct` and QUORATE_GIT_DIRECT";
+const SWITCHES: &str = "see QUORATE_GIT_DIRECT, `--no-git-direct` or a node's settings";
 
 /// A reason why no source commit was found in a repository.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

@@ -119,7 +119,7 @@ fn hold_name(signal: Option<Weight>) -> &'static str {
 }
 
 fn hold_rule(signal: Option<Weight>) -> Value {
-    let explain = "Run `quorate explain` on the package. It shows what is new, and how to clear it.";
+    let explain = "Run `quorate verify --explain` on the package. It shows what is new, and how to clear it.";
     let (meaning, help, severity) = match signal {
         Some(Weight::Notable) => ("The release departs from earlier ones, and so does its repository", explain, "6.0"),
         Some(Weight::Downgraded) => ("The upload is less verifiable than earlier releases", explain, "7.5"),
@@ -131,8 +131,8 @@ fn hold_rule(signal: Option<Weight>) -> Value {
 /// What a state means, what to do about it, and its `security-severity` from 0 to 10.
 fn rule(state: &str) -> Value {
     let remove = "Remove it, and change the secrets that it could read.";
-    let explain = "Run `quorate explain` on the package before you install it.";
-    let rebuild = "Wait for operators, rebuild it with `quorate-node audit`, or accept it with a baseline.";
+    let explain = "Run `quorate verify --explain` on the package before you install it.";
+    let rebuild = "Wait for operators, rebuild it with `quorate scan --rebuild`, or accept it with a baseline.";
     let (meaning, help, severity) = match RowState::named(state).unwrap_or(RowState::Unknown) {
         RowState::Verdict(State::Compromised) => ("An advisory names the package", remove, "9.8"),
         RowState::Listed => ("The list of bad releases has the package", remove, "9.8"),

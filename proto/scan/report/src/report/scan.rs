@@ -81,6 +81,7 @@ impl Scanned<'_> {
         match self.status {
             Decision::Fail | Decision::Hold | Decision::Error => Some(self.status.label()),
             Decision::Pass if self.assessment.newly_accepted_in.is_some() => Some("PASS"),
+            Decision::Pass if self.row.is_accepted && !self.assessment.explanation.is_empty() => Some("WARN"),
             Decision::Pass if has_warning || self.row.outcome == Outcome::NotEnoughEvidence => Some("WARN"),
             Decision::Pass | Decision::Skipped => None,
         }
@@ -146,13 +147,19 @@ impl Scanned<'_> {
         }
         match (named.is_empty(), others) {
             (true, 0) => None,
-            (true, _) => Some(Prose::new(format!("Not shown: {}.", count(others, "other changed file")))),
+            (true, _) => Some(Prose::new(format!("The full diff has {}.", count(others, "other changed file")))),
             (false, 0) => Some(text.then(".")),
-            (false, _) => Some(text.then(format!(". Not shown: {}.", count(others, "other changed file")))),
+            (false, _) => Some(text.then(format!(". The full diff has {}.", count(others, "other changed file")))),
         }
     }
 
     fn accept_command(self) -> Option<String> {
-        self.row.review.as_ref()?.accept.clone().filter(|_| self.status.stops())
+        self.row.review.as_ref()?.accept.clone().filter(|_| self.status.stops() && self.status != Decision::Fail)
+    }
+
+    /// Returns the value for `--accept` of a failure. A failure may be a hijack, so its entry offers no ready command that accepts it.
+    fn finding_id(self) -> Option<Prose> {
+        let command = self.row.review.as_ref()?.accept.as_ref().filter(|_| self.status == Decision::Fail)?;
+        Some(Prose::new("Finding ID: ").quoting(command.split_once(" --accept ")?.1))
     }
 }

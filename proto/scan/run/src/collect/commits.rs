@@ -3,6 +3,7 @@
 use futures::StreamExt as _;
 use quorate_inspect::Inspector;
 use quorate_inspect::inspector::upgrade::Upgrade;
+use quorate_manual::say;
 use quorate_proto::result::SourceKind;
 use quorate_report::Commits;
 use quorate_report::text::{plain, with_causes};
@@ -31,7 +32,7 @@ async fn of(facts: &PackageFacts<'_>, findings: &Findings, stored: Option<&FactC
     if let Some(commits) = stored.and_then(|stored| stored.commits(package, source, &since, now())) {
         return Some(commits);
     }
-    let tell = |error| eprintln!("note: the commits of {package} are not shown: {}", plain(&with_causes(&error)));
+    let tell = |error| say!("note: the commits of {package} are not shown: {}", plain(&with_causes(&error)));
     let Upgrade { commits: count, has_more, people, comparison, .. } =
         inspector.upgrade(package, source, &since).await.map_err(tell).ok()??;
     let commits = Commits { since, count, has_more, people, comparison };

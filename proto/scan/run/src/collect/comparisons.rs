@@ -2,6 +2,7 @@
 
 mod task;
 
+use quorate_manual::say;
 use std::sync::Arc;
 
 use anyhow::Context as _;
@@ -48,7 +49,7 @@ pub(super) async fn compare(
     if tasks.len() >= LARGE_SCAN_PACKAGES
         && let Some(advice) = workspace.inspector.token_advice().await
     {
-        eprintln!("note: GitHub may refuse to serve this many repositories without a token. To pass one, {advice}");
+        say!("note: GitHub may refuse to serve this many repositories without a token. To pass one, {advice}");
     }
     let in_use = workspace.cache.lock_for_use().context("locking the cache")?;
     let start = |task: Task, progress: &Progress| {

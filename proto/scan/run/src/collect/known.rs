@@ -194,7 +194,7 @@ impl KnownProject {
     pub(crate) fn outlook(&self, package: &Purl, file: &CheckedFile, cache: &Cache) -> Passage {
         let tolerance = self.project.standards.tolerance();
         let conclusion = &file.conclusion;
-        let case = FileCase::new(tolerance.disposition_of(conclusion), &conclusion.details, conclusion.published.into());
+        let case = FileCase::new(self.project.standards.disposition_of(conclusion), &conclusion.details, conclusion.published.into());
         decide_passage(case.with_cooldown(Some(&self.cooldown_facts(package, file, cache))), tolerance)
     }
 

@@ -7,6 +7,7 @@ use anyhow::Context as _;
 use quorate_lockfile::PrivateScopes;
 use quorate_lockfile::actions::ActionUse;
 use quorate_lockfile::project::Item;
+use quorate_manual::say;
 use quorate_projects::settings::withheld;
 use quorate_proto::Purl;
 use quorate_proto::action::ActionRef;
@@ -57,7 +58,7 @@ pub(crate) async fn among(
     }
     if !unknown.is_empty() {
         let actions = count(unknown.len(), "unchanged action");
-        eprintln!("note: {actions} without a pin may have moved, and the cache has no earlier commit: also scan without --since");
+        say!("note: {actions} without a pin may have moved, and the cache has no earlier commit: also scan without --since");
     }
     let Resolved { items, mut references } = resolve(known.clone(), &private, options, workspace).await?;
     network.find_moves(&mut references);

@@ -11,6 +11,7 @@ use std::sync::Arc;
 use anyhow::Context as _;
 use quorate_lockfile::Entry;
 use quorate_lockfile::target::Choice;
+use quorate_manual::say;
 use quorate_proto::account::{self, Account};
 use quorate_proto::result::SourceKind;
 use quorate_proto::track_record::{DepartureKind, Weight};
@@ -243,9 +244,9 @@ fn has_finding(account: &Account) -> bool {
 
 fn tell_problems(check: &NetworkCheck) {
     if let Some(error) = &check.error {
-        eprintln!("note: the network is not used, except for findings that were verified earlier: {}", plain(error));
+        say!("note: the network is not used, except for findings that were verified earlier: {}", plain(error));
     }
     if check.rejected > 0 {
-        eprintln!("note: the coordinator has sent {} that did not verify, which the scan ignores", count(check.rejected, "attestation"));
+        say!("note: the coordinator has sent {} that did not verify, which the scan ignores", count(check.rejected, "attestation"));
     }
 }

@@ -204,7 +204,7 @@ fn with_settings(mut files: Vec<CheckedFile>, entry: &Entry, project: &Project) 
         // Apply `--allow-unverified`, except to a file that was checked on this machine without a source comparison, because such a
         // check says nothing about the file.
         if evidence.as_ref().is_none_or(|evidence| evidence.account.is_some()) {
-            conclusion.disposition = project.standards.tolerance().disposition_of(conclusion);
+            conclusion.disposition = project.standards.disposition_of(conclusion);
         }
         // Check every file against the advisories, because one compromised file also blocks the other files of its release.
         let question = Question { package: Some(&conclusion.artifact.slot.package), digest: Some(conclusion.artifact.digest), file: None };

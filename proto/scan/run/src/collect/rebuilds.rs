@@ -129,7 +129,13 @@ pub fn audit_arguments(project: &Project, paths: &[PathBuf]) -> Vec<String> {
     // The results name only the files that were rebuilt.
     let is_nameless = |Item { entry, .. }: &Item| entry.lacks_names() && entry.sha256().len() > 1;
     let needs_index = project.target.name().is_some() && project.items.iter().any(is_nameless);
-    paths.iter().map(|path| path.display().to_string()).chain(needs_index.then(|| "--ask-index".to_owned())).collect()
+    // That form of the scan takes no package names.
+    paths
+        .iter()
+        .filter(|path| path.exists())
+        .map(|path| path.display().to_string())
+        .chain(needs_index.then(|| "--ask-index".to_owned()))
+        .collect()
 }
 
 /// Replaces the source comparisons of a release with its rebuilds, where those tell at least as much.

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use quorate_lockfile::project::Item;
+use quorate_manual::say;
 use quorate_report::{OsvCheck, TrustCheck};
 
 use super::commits;
@@ -113,7 +114,7 @@ impl<'a> EvidenceStore<'a> {
         if self.fact_cache.is_some()
             && let Err(error) = self.workspace.cache.enforce_limit(limit_bytes, self.inspections)
         {
-            eprintln!("note: the cache may exceed its size limit: {error}");
+            say!("note: the cache may exceed its size limit: {error}");
         }
     }
 

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use futures::StreamExt as _;
 use quorate_inspect::inspector::changes::{ChangeQuery, Concluded, FileChecks, FileOrigin, FileStatus, ReleaseChanges};
 use quorate_inspect::{InspectError, Inspection, Inspector};
+use quorate_manual::say;
 use quorate_proto::Purl;
 use quorate_registries::cache::Cache;
 use quorate_report::text::{plain, with_causes};
@@ -147,5 +148,5 @@ pub(super) async fn check_rebuilt<'a>(
 }
 
 fn tell_unknown(package: &Purl, error: &dyn std::error::Error) {
-    eprintln!("note: the changes in {package} are not shown: {}", plain(&with_causes(error)));
+    say!("note: the changes in {package} are not shown: {}", plain(&with_causes(error)));
 }

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use quorate_inspect::inspector::changes::{FileOrigin, FileStatus};
 use quorate_report::advice::Decision;
-use quorate_report::{AcceptedBy, Assessment, CodeEvidence, FailedHost, Outcome, RowState, Signal, SignalStrength};
+use quorate_report::{AcceptedBy, Assessment, CodeEvidence, FailedHost, Outcome, Prose, RowState, Signal, SignalStrength};
 use quorate_tally::State;
 
 use super::{files, next_steps, sentences};
@@ -50,9 +50,14 @@ pub(super) fn of(decided: &Decided<'_>, project: &Project, baseline: Option<&Pat
     if has_open_finding {
         assessment.advice = next_steps::advice(decided, worst, project.standards.same_change().as_deref());
     }
-    if has_open_finding || assessment.newly_accepted_in.is_some() {
+    // A baseline accepts whatever an earlier report had, so nobody may have reviewed this failure.
+    let is_failure_in_baseline = result.accepted_by == Some(AcceptedBy::Baseline) && result.outcome() == Outcome::Violated;
+    if has_open_finding || is_failure_in_baseline || assessment.newly_accepted_in.is_some() {
         assessment.explanation = sentences::explanation(decided, worst);
-        if let Some(file) = worst {
+        assessment.explanation.extend(is_failure_in_baseline.then(|| Prose::new("It passes only because the baseline has this failure.")));
+        let only_lacks_rebuild =
+            decided.lacks_rebuild && assessment.evidence == Some(CodeEvidence::Checked) && assessment.signals.is_empty();
+        if let Some(file) = worst.filter(|_| !only_lacks_rebuild) {
             files::add(&mut assessment, file, decided);
             assessment.diff_command = assessment.diff_command.take().map(|command| command + &project.standards.typed_sources);
         }

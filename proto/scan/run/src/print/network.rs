@@ -24,7 +24,9 @@ pub(super) fn describe(assessment: &mut Assessment, decided: &Decided<'_>, netwo
     let is_by_rebuilders =
         |file: &&CheckedFile| file.conclusion.disposition != Disposition::Met && kind_of(file) == Some(AttestationKind::Rebuild);
     if let Some(file) = files.iter().find(is_by_rebuilders).filter(|_| source == NetworkSource::Network && !assessment.advice.is_empty()) {
-        assessment.advice.push(Prose::new("To see what the operators found: ").quoting(format!("quorate explain {}", file.digest())));
+        assessment
+            .advice
+            .push(Prose::new("To see what the operators found: ").quoting(format!("quorate verify --explain {}", file.digest())));
     }
 
     let objection = files.iter().find_map(|file| network.objection(package, file.digest()));

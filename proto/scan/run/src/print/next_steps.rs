@@ -5,8 +5,7 @@ use std::time::Duration;
 use quorate_proto::account::Account;
 use quorate_proto::result::{NotAttemptedReason, Outcome as Built};
 use quorate_proto::track_record::Weight;
-use quorate_report::advice::{CHECK_AFFECTED, DO_NOT_INSTALL, REPORT_TO_REGISTRY, REVIEW_FIRST, ROTATE_CREDENTIALS, for_shell};
-use quorate_report::text::day_and_minute;
+use quorate_report::advice::{CHECK_AFFECTED, DO_NOT_INSTALL, REPORT_TO_REGISTRY, REVIEW_FIRST, ROTATE_CREDENTIALS, search_command};
 use quorate_report::{Outcome, Prose, RowState};
 use quorate_tally::State;
 use quorate_tally::conclusion::Caveat;
@@ -15,8 +14,6 @@ use quorate_tally::passage::{Clause, Passage};
 use crate::clock::age;
 use crate::collect::findings::{CheckedFile, Evidence, Method, is_against};
 use crate::decide::Decided;
-use crate::settings::accepted::Acceptance;
-use crate::settings::options::Mode;
 use crate::work::failure::Failure;
 
 /// After this time, somebody would probably have noticed a hijack and removed the release.
@@ -30,7 +27,7 @@ pub(super) fn advice(decided: &Decided<'_>, file: Option<&CheckedFile>, change: 
     if file.and_then(|file| file.evidence.as_ref()).is_some_and(|evidence| evidence.method == Method::RememberedRebuild) {
         steps.push(rescan("An earlier rebuild on this machine found this. To repeat the rebuild", "--rebuild --again", change));
     }
-    if !is_failure && clause == Some(Clause::Unchecked) && file.is_some_and(could_be_rebuilt) {
+    if !is_failure && (clause == Some(Clause::Unchecked) || decided.lacks_rebuild) && file.is_some_and(could_be_rebuilt) {
         steps.push(rescan("To check the files now", "--rebuild", change));
     }
     steps.extend(decided.result.instead.iter().map(|instead| Prose::default().quoting(instead.advice())));
@@ -69,20 +66,15 @@ fn of_failure(decided: &Decided<'_>, clause: Option<Clause>) -> Vec<Prose> {
     };
     let mut steps = vec![Prose::new(avoid)];
     if record.is_some() || matches!(state, RowState::Verdict(State::Suspect | State::Compromised)) {
-        // `quorate affected` needs a network, whereas this search works in every project.
-        let search = format!(
-            "echo {} > affected.txt && quorate scan --against affected.txt",
-            for_shell(decided.result.name(decided.facts.entry()).split("?repository_url=").next().unwrap_or_default())
-        );
+        let search = search_command(&decided.result.name(decided.facts.entry()));
         steps.push(Prose::new(format!("{CHECK_AFFECTED} ")).quoting(search));
         steps.push(Prose::new(rotate));
         steps.push(match record {
             Some(record) => Prose::new("Details: ").quoting(format!("https://osv.dev/vulnerability/{record}")),
             None => Prose::new(report),
         });
-        let accept = |record: &String| Acceptance::of_record(record).command(Mode::Scan.command());
-        let purpose = "If a review shows that the record is false, accept it in a separate change: ";
-        steps.extend(decided.facts.malware.iter().map(|record| Prose::new(purpose).quoting(accept(record))));
+        let if_false = "If a review shows that a record is false, its ID can be accepted in a separate change.";
+        steps.extend(record.map(|_| Prose::new(if_false)));
     } else if state == RowState::OtherBytes {
         steps.push(Prose::new("Find out where the lock file's hash came from, and regenerate the entry from the registry."));
     }
@@ -99,6 +91,7 @@ fn of_hold(decided: &Decided<'_>, file: Option<&CheckedFile>) -> Option<String> 
         RowState::Unpinned => "Pin its version in a lock file, or skip the file with --exclude.",
         RowState::NotRead if decided.acceptance.is_some() => "Correct it if it has a mistake, or review the change and accept it.",
         RowState::NotRead => "Correct it, or skip the file with --exclude.",
+        _ if decided.lacks_rebuild => "With --require rebuilt, it cannot pass or be accepted until a rebuild verifies it.",
         RowState::Unknown | RowState::Partly => return None,
         _ => return Some(format!("{} {}", review_first(decided), end_of_hold(decided, file))),
     };
@@ -112,7 +105,7 @@ pub(super) fn review_first(decided: &Decided<'_>) -> &'static str {
 
 fn end_of_hold(decided: &Decided<'_>, file: Option<&CheckedFile>) -> String {
     if let Some(end) = decided.hold_ends() {
-        return format!("The hold ends on {}.", day_and_minute(end));
+        return format!("The hold ends on {}.", end.to_next_minute());
     }
     let details = &decided.result.details;
     let account = file.and_then(CheckedFile::account);

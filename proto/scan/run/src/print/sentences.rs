@@ -56,6 +56,9 @@ pub(super) fn explanation(decided: &Decided<'_>, file: Option<&CheckedFile>) -> 
         Some(Clause::Departure) if !signals.is_empty() => signals,
         Some(Clause::Unchecked) => vec![unchecked_changes(file).then(release_age(decided, file))],
         Some(Clause::Fresh) => vec![Prose::new("Your settings require a minimum age.").then(release_age(decided, file))],
+        Some(Clause::Undecided) if decided.lacks_rebuild && file.evidence.is_some() => {
+            vec![Prose::new("This scan has no rebuild that verifies it.")]
+        }
         _ => return as_stated(),
     };
     paragraphs.extend(of_rebuild(decided, file));

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use quorate_manual::say;
 use quorate_proto::Purl;
 use quorate_proto::result::Outcome as Built;
 use quorate_proto::track_record::Weight;
@@ -38,9 +39,9 @@ pub(super) fn after_comparisons(store: &EvidenceStore<'_>, decided: &[Decided<'_
     if unchecked > 0 {
         let lead = if wanted.is_empty() { "nothing was rebuilt. " } else { "" };
         let passed = count(unchecked, "package");
-        eprintln!("note: {lead}{passed} passed with unchecked code, because the cooldown is over. `--rebuild=all` checks that code");
+        say!("note: {lead}{passed} passed with unchecked code, because the cooldown is over. `--rebuild=all` checks that code");
     } else if wanted.is_empty() {
-        eprintln!("note: nothing was rebuilt, because no rebuild could end a hold or a failure. `--rebuild=all` rebuilds every package");
+        say!("note: nothing was rebuilt, because no rebuild could end a hold or a failure. `--rebuild=all` rebuilds every package");
     }
     wanted
 }

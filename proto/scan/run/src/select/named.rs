@@ -10,6 +10,7 @@ use quorate_lockfile::actions::Use;
 use quorate_lockfile::project::Item;
 use quorate_lockfile::release::{Releases, ReleasesError, TypedAction};
 use quorate_lockfile::{Entry, PrivateScopes};
+use quorate_manual::say;
 use quorate_proto::Purl;
 use quorate_proto::action::{ActionName, ActionRef};
 use quorate_proto::version::Versions;
@@ -113,7 +114,7 @@ pub(crate) async fn item(named: Named, private: &PrivateScopes, inspector: &Insp
     let release = release(Releases { package: private.locate(named.package), ..named }, inspector).await?;
     let version = release.version().map(str::to_owned);
     if let Some(version) = version.as_ref().filter(|_| is_newest) {
-        eprintln!("note: checking {} {}, the newest release", visible(&release.path()), visible(version));
+        say!("note: checking {} {}, the newest release", visible(&release.path()), visible(version));
     }
     let entry = match action.zip(version.as_deref()) {
         Some((action, reference)) => Entry::of_action(Use::remote(ActionRef::new(action, reference)?, None)),

@@ -11,6 +11,7 @@ use std::str::FromStr;
 
 use quorate_lockfile::Entry;
 use quorate_lockfile::project::Item;
+use quorate_manual::say;
 use quorate_projects::settings::read_file;
 use quorate_proto::Digest;
 use quorate_report::text::{count, visible};
@@ -124,9 +125,9 @@ impl Accepted {
         let mut accepted = Self::read(None)?;
         let new: BTreeSet<_> = lines.filter(|line| !accepted.has(line)).collect();
         if new.is_empty() {
-            eprintln!("note: nothing was accepted, because no hold would expire by itself");
+            say!("note: nothing was accepted, because no hold would expire by itself");
         } else {
-            eprintln!("Accepted {} in {FILE}. Commit that file: scans and audits in this directory obey it.", count(new.len(), noun));
+            say!("Accepted {} in {FILE}. Commit that file: scans in this directory obey it.", count(new.len(), noun));
             accepted.add(&Vec::from_iter(new))?;
         }
         Ok(accepted)

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::SystemTime;
 
 use anyhow::Context as _;
+use quorate_manual::say;
 use quorate_proto::Purl;
 use quorate_proto::declaration::VerifiedDeclaration;
 use quorate_tally::advisories::Advisories;
@@ -61,7 +62,7 @@ impl Advice {
             .unwrap_or_default();
         let signed = pack.as_ref().and_then(Pack::advisories);
         if signed.is_none() && (pack.is_some() || !has_coordinator) && Advisories::can_be_signed(&policy) {
-            eprintln!("note: advisories in a log are not checked: make a pack with `quorate pack`, and pass it with --pack");
+            say!("note: advisories in a log are not checked: make a pack with `quorate export pack`, and pass it with --pack");
         }
         Ok(Self { policy, policy_file: Some((path, text)), advisories: signed.unwrap_or_default(), vouches, pack })
     }

@@ -6,6 +6,7 @@ use std::path::PathBuf;
 
 use anyhow::Context as _;
 use quorate_lockfile::PrivateScopes;
+use quorate_manual::say;
 use quorate_projects::Exclusion;
 use quorate_projects::settings::{FILE, GitTable, Registries, nearest, parse};
 use quorate_report::text::visible;
@@ -47,7 +48,7 @@ impl Settings {
         let Some(base) = base else { return Ok(own) };
         let settings = Self::nearest(Some(base)).unwrap_or_else(|error| {
             // Failing would also stop the pull request that repairs the file.
-            eprintln!(
+            say!(
                 "note: the default settings apply, because `{FILE}` at {} is not valid: {}",
                 visible(base),
                 visible(&format!("{error:#}"))
@@ -55,7 +56,7 @@ impl Settings {
             Self::default()
         });
         if settings != own {
-            eprintln!(
+            say!(
                 "note: this change edits `{FILE}`. The scan uses the settings of {}, so the edit applies once it is merged",
                 visible(base)
             );

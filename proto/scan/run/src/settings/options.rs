@@ -23,7 +23,7 @@ const FIXED_TIME_LIMIT: u64 = 600;
 #[group(skip)]
 #[non_exhaustive]
 pub struct ScanOptions {
-    /// The options that `quorate audit` has too.
+    /// The options that `quorate scan --verdicts-only` has too.
     #[command(flatten)]
     pub audit: AuditOptions,
     /// Add a reviewed finding to `.quorate-accepted`; can be repeated
@@ -39,7 +39,7 @@ pub struct ScanOptions {
     /// Ignore `quorate.toml` and the dates of the project's commits
     #[arg(long)]
     pub(crate) no_config: bool,
-    /// Number of packages to work on at once [default: number of cores]
+    /// Rebuild N packages and compare twice as many at once; without this option, at least 16 are compared [default: number of cores]
     #[arg(long, value_name = "N")]
     jobs: Option<NonZeroUsize>,
     /// Time limit for each package, in seconds
@@ -50,7 +50,7 @@ pub struct ScanOptions {
     pub(crate) all_history: bool,
     #[command(flatten)]
     pub(crate) cache_limit: CacheLimit,
-    /// Use this offline verdict database from `quorate pack` first
+    /// Use this offline verdict database from `quorate export pack` first
     #[arg(long, value_name = "FILE")]
     pub(crate) pack: Option<PathBuf>,
 }
@@ -76,21 +76,33 @@ pub struct Invocation<'a> {
 pub enum Mode {
     /// `quorate scan`, with or without `--rebuild`. Its `--min-age` raises every cooldown.
     Scan,
+    /// `quorate scan --require rebuilt`, which also holds every package that no rebuild has verified.
+    StrictScan,
     /// `quorate-node audit` with `--no-build` or `--allow-unverified`. Its `--min-age` blocks young packages that are not verified.
     Audit,
     /// `quorate-node audit` without those options, which passes only verified packages.
     StrictAudit,
-    /// `quorate audit`, which takes all evidence from the verdicts of a network. It reads neither `quorate.toml` nor `.quorate-accepted`.
+    /// `quorate scan --verdicts-only`, which takes all evidence from the verdicts of a network. It reads neither `quorate.toml` nor `.quorate-accepted`.
     Verdicts,
 }
 
 impl Mode {
+    /// Returns whether the defaults and the checks of `quorate scan` apply.
+    pub(crate) const fn is_scan(self) -> bool {
+        matches!(self, Self::Scan | Self::StrictScan)
+    }
+
+    /// Returns whether exit code 0 promises that every package is verified or accepted.
+    pub(crate) const fn is_strict(self) -> bool {
+        matches!(self, Self::StrictScan | Self::StrictAudit)
+    }
+
     /// Returns the command as users type it, for the advice in a report.
     pub(crate) const fn command(self) -> &'static str {
         match self {
-            Self::Scan => "quorate scan",
+            Self::Scan | Self::StrictScan => "quorate scan",
             Self::Audit | Self::StrictAudit => "quorate-node audit",
-            Self::Verdicts => "quorate audit",
+            Self::Verdicts => "quorate scan --verdicts-only",
         }
     }
 }

@@ -171,6 +171,7 @@ impl SourceOptions {
     pub(crate) fn typed(&self) -> String {
         let mut options: Vec<_> = self.registry.iter().map(|(kind, url)| format!("--registry={kind}={url}")).collect();
         options.extend(self.git_mirror.iter().map(|mirror| format!("--git-mirror={}={}", mirror.prefix, mirror.template)));
+        options.extend(self.git_mirror_ends_file.iter().map(|file| format!("--git-mirror-ends-file={}", file.display())));
         options.extend(self.git_forge.iter().map(|host| format!("--git-forge={host}")));
         options.extend(self.git_token.iter().map(|token| format!("--git-token={token}")));
         // The option describes one token, and whoever pastes the command may have another in the environment.

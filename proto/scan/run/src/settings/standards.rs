@@ -10,10 +10,11 @@ use quorate_proto::track_record::{Departure, DepartureKind, Weight};
 use quorate_registries::secret::redacted;
 use quorate_report::SignalStrength;
 use quorate_report::advice::for_shell;
-use quorate_tally::Policy;
+use quorate_tally::conclusion::Conclusion;
 use quorate_tally::cooldown::Cooldowns;
 use quorate_tally::passage::Tolerance;
 use quorate_tally::policy::GateRules;
+use quorate_tally::{Disposition, Policy};
 
 use super::file::Settings;
 use super::options::{Invocation, Mode};
@@ -47,7 +48,7 @@ impl Standards {
     pub(crate) fn new(invocation: Invocation<'_>, settings: Settings, policy: &Policy) -> Self {
         let mut options = invocation.options.audit.clone();
         let trusts_checkout = !invocation.options.no_config;
-        let min_age = options.min_age.take_if(|_| invocation.mode == Mode::Scan);
+        let min_age = options.min_age.take_if(|_| invocation.mode.is_scan());
         Self {
             mode: invocation.mode,
             private: invocation.sources.private(),
@@ -76,6 +77,7 @@ impl Standards {
         words.extend(exclude.iter().map(|pattern| format!("--exclude={}", for_shell(pattern))));
         words.extend(mirror.iter().map(|url| format!("--mirror={}", for_shell(&redacted(url)))));
         words.extend(no_actions.then(|| "--no-actions".to_owned()));
+        words.extend((self.mode == Mode::StrictScan).then(|| "--require=rebuilt".to_owned()));
         Some(format!(" {}{}", words.join(" "), self.typed_sources))
     }
 
@@ -89,7 +91,7 @@ impl Standards {
     ///
     /// An audit inspects in full, because scripts read the risk signals in its report, also those whose cooldown is over.
     pub(crate) fn settled_before(&self) -> Option<Timestamp> {
-        if self.reads_all_history || self.mode != Mode::Scan {
+        if self.reads_all_history || !self.mode.is_scan() {
             return None;
         }
         let seconds = i64::try_from(self.longest_cooldown().as_secs()).ok()?;
@@ -102,8 +104,16 @@ impl Standards {
         match self.mode {
             Mode::Scan => with_cooldowns.allowing_unverified().holding_too_different(),
             Mode::Audit => with_cooldowns.allowing_unverified(),
-            Mode::StrictAudit => with_cooldowns,
+            Mode::StrictScan | Mode::StrictAudit => with_cooldowns,
             Mode::Verdicts => tolerance.with_cooldowns_of(&self.policy),
+        }
+    }
+
+    /// Returns what a file's conclusion means under these standards. `--require rebuilt` overrules a policy that allows other states.
+    pub(crate) fn disposition_of(&self, file: &Conclusion) -> Disposition {
+        match self.tolerance().disposition_of(file) {
+            Disposition::Met if self.mode == Mode::StrictScan && !file.state.is_verified() => Disposition::NotEnoughEvidence,
+            disposition => disposition,
         }
     }
 

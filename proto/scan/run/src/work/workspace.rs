@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use anyhow::Context as _;
 use quorate_inspect::registry::go::GoEnvSource;
 use quorate_inspect::{Inspector, Services};
+use quorate_manual::say;
 use quorate_registries::cache::Cache;
 use tempfile::TempDir;
 
@@ -39,7 +40,7 @@ impl Workspace {
     ) -> anyhow::Result<Self> {
         // Fall back to a temporary cache, because a user inside a container may have no writable home directory.
         let usual = cache_dir.and_then(|dir| {
-            let unusable = |error| eprintln!("note: nothing is cached, because `{}` cannot be used: {error}", dir.display());
+            let unusable = |error| say!("note: nothing is cached, because `{}` cannot be used: {error}", dir.display());
             Cache::open(&dir).map_err(unusable).ok()
         });
         let (cache, temporary) = if let Some(cache) = usual {

@@ -1,4 +1,4 @@
-//! `quorate audit --attach`: signs the audits of images, and stores them in their registries.
+//! `quorate scan --image REF --attach`: signs the audits of images, and stores them in their registries.
 
 use anyhow::{Context as _, bail, ensure};
 use quorate_images::contents::Contents;

@@ -60,7 +60,7 @@ fn section(package: Scanned<'_>) -> String {
         let _ = writeln!(text, "\n{}", paragraph.for_markdown());
     }
     text.extend(assessment.files.iter().filter(|file| !file.note.is_empty()).map(file_block));
-    for paragraph in package.files_not_shown().iter().chain(&assessment.advice) {
+    for paragraph in package.files_not_shown().iter().chain(&package.finding_id()).chain(&assessment.advice) {
         let _ = writeln!(text, "\n{}", paragraph.for_markdown());
     }
 

@@ -9,7 +9,7 @@ use crate::advice::findings_id;
 use crate::assessment::{CodeEvidence, OsvCheck, Prose};
 use crate::report::{Report, Since};
 use crate::state::RowState;
-use crate::text::{count, day_and_minute};
+use crate::text::count;
 
 /// The most packages of one kind that the scan of a whole project names. The scan of a change names all.
 const NAMED_MAX: usize = 8;
@@ -97,7 +97,7 @@ impl<'a> Summary<'a> {
                     .quoting("--accept-holds")
             }
             Some(last) if self.packages.iter().filter(|package| package.status.stops()).count() == expiring.len() => {
-                failed.then(format!(" Scan again after {}.", day_and_minute(*last)))
+                failed.then(format!(" Scan again after {}.", last.to_next_minute()))
             }
             _ => failed,
         }

@@ -65,7 +65,7 @@ fn entry(package: Scanned<'_>, label: &str, paint: Paint) -> String {
     let assessment = package.assessment;
     let mut lines: Vec<_> = package.acceptance().iter().chain(&assessment.explanation).map(Prose::for_terminal).collect();
     lines.extend(assessment.files.iter().filter(|file| !file.note.is_empty()).flat_map(|file| file_lines(file, paint)));
-    lines.extend(package.files_not_shown().iter().chain(&assessment.advice).map(Prose::for_terminal));
+    lines.extend(package.files_not_shown().iter().chain(&package.finding_id()).chain(&assessment.advice).map(Prose::for_terminal));
     lines.extend(assessment.diff_command.iter().map(|command| format!("Full diff: {}", visible(command))));
     let accept = package.accept_command().map(|command| format!("To accept it after a review: {}", visible(&command)));
     lines.extend(accept.map(|line| paint.tone(Tone::Faint, &line)));

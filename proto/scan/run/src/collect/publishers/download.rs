@@ -3,6 +3,7 @@
 //! The remembered file exposes a host that serves an older one. It also keeps the publisher's findings in force while the host fails.
 //! It is stored in the cache's memory, which neither the size limit nor `quorate cache clear` removes.
 
+use quorate_manual::say;
 use quorate_proto::Digest;
 use quorate_proto::verified::VerifiedStatement;
 use quorate_publishers::Publication;
@@ -44,13 +45,13 @@ pub(super) async fn of(publisher: Publisher, cache: Cache) -> Download {
                 if is_new { memory.write(&file_name, &current_bytes) } else { Ok(()) }
             };
             if let Err(error) = memory.as_ref().map_err(|error| std::io::Error::other(error.to_string())).and_then(store) {
-                eprintln!("note: the file of the publisher {name} cannot be stored, so a later scan may accept an older one: {error}");
+                say!("note: the file of the publisher {name} cannot be stored, so a later scan may accept an older one: {error}");
             }
             Some(current)
         }
         Err(error) => {
             // Formats such as SARIF have no place for this.
-            eprintln!("note: the publisher {name} verifies nothing: {error}");
+            say!("note: the publisher {name} verifies nothing: {error}");
             check.status = error.name();
             check.problem = Some(error.to_string());
             let last_good = spawn_blocking(move || Publication::verify(&bytes?, key, None, now()).ok()).await.ok().flatten();

@@ -1,4 +1,4 @@
-//! `quorate admission`: runs the Kubernetes webhook of [`quorate_gate::admission`].
+//! `quorate gate admission`: runs the Kubernetes webhook of [`quorate_gate::admission`].
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -15,8 +15,8 @@ use quorate_tally::policy::GateMode;
 use quorate_verify::{Server, Trust};
 use tokio::net::TcpListener;
 
-use super::audit::images::architectures;
-use super::gate::{rebuild, start};
+use super::{rebuild, start};
+use crate::commands::audit::images::architectures;
 use crate::output::answer::Answer;
 use crate::output::exit::Exit;
 
