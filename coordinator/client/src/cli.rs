@@ -12,7 +12,7 @@ use clap::{Args as _, FromArgMatches as _, Subcommand as _};
 use crate::commands;
 use crate::output::format::FormatName;
 use compat::OldCommand;
-pub(crate) use current::{Command, ExportCommand, IncidentCommand, LogCommand};
+pub(crate) use current::{Command, ExportCommand, IncidentCommand, LogCommand, ResponseCommand};
 
 /// Heading of the options that every command has.
 const GLOBAL: &str = "Global options";

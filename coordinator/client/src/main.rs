@@ -27,7 +27,7 @@ use quorate_verify::file::read_bundle;
 use quorate_verify::session::{Found, Session};
 use quorate_verify::{Server, Trust, Verifier};
 
-use crate::cli::{Cli, Command, ExportCommand, GlobalOptions, IncidentCommand, LogCommand};
+use crate::cli::{Cli, Command, ExportCommand, GlobalOptions, IncidentCommand, LogCommand, ResponseCommand};
 use crate::commands::affected::export::{self, ListFormat};
 #[cfg(unix)]
 use crate::commands::gate;
@@ -133,23 +133,23 @@ async fn dispatch(setup: &Setup<'_>, cli: &Cli) -> anyhow::Result<Answer> {
             Some(gate::Command::Admission(args)) => gate::admission::serve(setup.trust()?, setup.server().ok(), args).await,
         },
         Command::Publish(command) => publish::run(command, &cli.typed).map(|replaced| match replaced {}),
-        Command::Incident(command) => match command {
-            IncidentCommand::Affected(args) => match ListFormat::named(global.format) {
+        Command::Incident(IncidentCommand::Report(command)) => incident::run(&setup.session()?, command, format?, paint).await,
+        Command::Incident(IncidentCommand::Response(command)) => match command.as_ref() {
+            ResponseCommand::Affected(args) => match ListFormat::named(global.format) {
                 Some(format) => export::run(&setup.session()?, args, format).await,
                 None => affected::run(&setup.session()?, args, format?, paint).await,
             },
-            IncidentCommand::WhatIf(args) => {
+            ResponseCommand::WhatIf(args) => {
                 let both = Alternatives::load(args, global.policy.as_deref(), current_policy().as_deref())?;
                 what_if::run(&setup.session_under(both.asking().clone())?, args, &both, format?, paint).await
             }
-            IncidentCommand::Order(args) => order::run(&setup.session()?, args, format?, paint).await,
-            IncidentCommand::Advise(args) => advise::run(&setup.session()?, args, format?).await,
-            IncidentCommand::Vouch(args) if !args.results.is_empty() => {
+            ResponseCommand::Order(args) => order::run(&setup.session()?, args, format?, paint).await,
+            ResponseCommand::Advise(args) => advise::run(&setup.session()?, args, format?).await,
+            ResponseCommand::Vouch(args) if !args.results.is_empty() => {
                 vouch::from_results(&setup.trust()?, Times { clock: setup.now, as_of: setup.now }, args, format?)
             }
-            IncidentCommand::Vouch(args) => vouch::run(&setup.session()?, args, format?, paint).await,
-            IncidentCommand::Declare(args) => declare::run(args, global.server.as_deref(), format?).await,
-            IncidentCommand::Report(command) => incident::run(&setup.session()?, command, format?, paint).await,
+            ResponseCommand::Vouch(args) => vouch::run(&setup.session()?, args, format?, paint).await,
+            ResponseCommand::Declare(args) => declare::run(args, global.server.as_deref(), format?).await,
         },
         Command::Log(command) => match command {
             LogCommand::Watch(args) => watch::run(&setup.session()?, args, format?, paint).await,

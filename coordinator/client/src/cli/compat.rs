@@ -2,7 +2,7 @@
 
 use clap::Subcommand;
 
-use super::current::{Command, ExportCommand, IncidentCommand, LogCommand};
+use super::current::{Command, ExportCommand, IncidentCommand, LogCommand, ResponseCommand};
 use crate::commands::policy::{Export, PolicyCommand};
 use crate::commands::verify::{self, Explain};
 use crate::commands::{self, trust};
@@ -26,19 +26,8 @@ pub(super) enum OldCommand {
     /// Earlier spelling of `quorate gate admission`
     #[cfg(unix)]
     Admission(Box<commands::gate::admission::Args>),
-    /// Earlier spelling of `quorate incident affected`
-    Affected(commands::affected::args::Args),
-    /// Earlier spelling of `quorate incident what-if`
-    WhatIf(commands::what_if::Args),
-    /// Earlier spelling of `quorate incident order`
-    Order(commands::order::Args),
-    /// Earlier spelling of `quorate incident advise`
-    Advise(commands::advise::Args),
-    /// Earlier spelling of `quorate incident vouch`
-    Vouch(commands::vouch::Args),
-    /// Earlier spelling of `quorate incident declare`
-    #[command(subcommand)]
-    Declare(commands::declare::args::Declare),
+    #[command(flatten)]
+    Response(Box<ResponseCommand>),
     /// Earlier spelling of `quorate export bundle`
     Bundle(Box<commands::bundle::Args>),
     /// Earlier spelling of `quorate export pack`
@@ -81,12 +70,7 @@ impl From<OldCommand> for Command {
             OldCommand::Policy(OldPolicyCommand::Trust(command)) => Self::Trust(Box::new(trust::Args::of(command))),
             #[cfg(unix)]
             OldCommand::Admission(args) => Self::Gate(commands::gate::Args::of(commands::gate::Command::Admission(args))),
-            OldCommand::Affected(args) => Self::Incident(IncidentCommand::Affected(args)),
-            OldCommand::WhatIf(args) => Self::Incident(IncidentCommand::WhatIf(args)),
-            OldCommand::Order(args) => Self::Incident(IncidentCommand::Order(args)),
-            OldCommand::Advise(args) => Self::Incident(IncidentCommand::Advise(args)),
-            OldCommand::Vouch(args) => Self::Incident(IncidentCommand::Vouch(args)),
-            OldCommand::Declare(command) => Self::Incident(IncidentCommand::Declare(command)),
+            OldCommand::Response(command) => Self::Incident(IncidentCommand::Response(command)),
             OldCommand::Bundle(args) => Self::Export(ExportCommand::Bundle(args)),
             OldCommand::Pack(args) => Self::Export(ExportCommand::Pack(args)),
             OldCommand::Log(command) => Self::Log(command),

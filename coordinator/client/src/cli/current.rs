@@ -43,6 +43,14 @@ pub(crate) enum Command {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum IncidentCommand {
+    #[command(flatten)]
+    Response(Box<ResponseCommand>),
+    #[command(flatten)]
+    Report(commands::incident::Command),
+}
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum ResponseCommand {
     /// Find the artifacts that an incident affects, by build tool, source, operator or time
     #[command(after_help = "`--format` also takes csv, markdown, osv, openvex and cyclonedx.")]
     Affected(commands::affected::args::Args),
@@ -57,8 +65,6 @@ pub(crate) enum IncidentCommand {
     /// Sign and publish an advisory, an approval, a revocation or a retraction
     #[command(subcommand)]
     Declare(commands::declare::args::Declare),
-    #[command(flatten)]
-    Report(commands::incident::Command),
 }
 
 #[derive(Debug, Subcommand)]

@@ -124,7 +124,11 @@ fn first_line(assessment: &Assessment, why: &str, paint: Paint) -> String {
 /// Renders the line that begins the entry of a file in a list, with today's decision about that file.
 pub(crate) fn artifact_heading(disposition: Disposition, artifact: &ArtifactId, paint: Paint) -> String {
     let decision = Decision::from(disposition);
-    format!("{}  {} of {}, {}\n", paint.tone(decision.tone(), decision.label()), artifact.slot.file, artifact.slot.package, artifact.digest)
+    format!("{}  {}\n", paint.tone(decision.tone(), decision.label()), artifact_name(artifact))
+}
+
+fn artifact_name(artifact: &ArtifactId) -> String {
+    format!("{} of {}, {}", artifact.slot.file, artifact.slot.package, artifact.digest)
 }
 
 /// Explains the decision. The policy and the transparency log can make it differ from what the state suggests.
@@ -245,7 +249,7 @@ pub(crate) fn diff_tone(line: &str) -> Tone {
 
 fn about(assessment: &Assessment) -> String {
     match &assessment.subject {
-        Subject::Artifact(artifact) => format!("{} of {}, {}", artifact.slot.file, artifact.slot.package, artifact.digest),
+        Subject::Artifact(artifact) => artifact_name(artifact),
         Subject::Bytes(digest) => format!("{digest}, no known artifact has this digest"),
         Subject::Release(release) => format!("every file of {release} that nobody has rebuilt"),
     }

@@ -114,7 +114,7 @@ fn an_audit_names_the_verified_file_that_the_lock_also_pins() {
     let advice = "\n         fast-1.0.tar.gz is pinned too, and verified: --no-binary fast installs it\n";
     let ran = audit(&["both.txt"]);
     assert!(ran.code == 3 && ran.stdout.contains(advice), "{}{}", ran.stdout, ran.stderr);
-    assert!(ran.stdout.contains("\n0 of 1 package verified; 1 not verified\n"), "{}", ran.stdout);
+    assert!(ran.stdout.ends_with("\n0 of 1 package verified; 1 not verified\nScan failed.\n"), "{}", ran.stdout);
     let instead = json!({ "name": sdist.slot.file, "digest": sdist.digest, "option": "--no-binary fast" });
     assert_eq!(audit(&["both.txt", "--format=json"]).json()["packages"][0]["instead"], instead);
     assert!(!audit(&["one.txt"]).stdout.contains("--no-binary"));
