@@ -8,6 +8,7 @@
 
 mod catalogs;
 mod coverage;
+mod local;
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -34,7 +35,7 @@ const DEPENDENCY_KEYS: [&str; 9] =
     ["ependenc", "overrides", "resolutions", "patch", "sources", "requires", "packageManager", "workspaces", "catalog"];
 
 /// A `package.json`, `bower.json`, `Cargo.toml` or `pyproject.toml`, a Python script, or the settings of pnpm, Yarn or uv.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Manifest {
     kind: PackageType,
     document: Value,
@@ -254,6 +255,11 @@ impl Declared {
     /// Returns whether this is a feature of a crate. No lock file says whether it has the crates that a feature needs.
     pub fn is_feature_of_crate(&self, kind: PackageType) -> bool {
         kind == PackageType::Cargo && matches!(self.role, Role::Feature(_))
+    }
+
+    /// Stands for requirements that were not read, so that no lock file is known to have them.
+    pub fn unread(what: &str) -> Self {
+        Self::at(what, what)
     }
 
     fn of_feature(name: &str, feature: &str) -> Self {

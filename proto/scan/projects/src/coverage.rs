@@ -14,7 +14,7 @@ use crate::locks::{project_of, script_of};
 use crate::manifest::mentions;
 use crate::names::{self, Family, Kind, lock_family};
 use crate::search::Found;
-use crate::{File, Origin};
+use crate::{File, Origin, linked};
 
 /// Opens a file that the given dependency file leads to.
 type Opener<'a> = &'a dyn Fn(&File, &Path) -> io::Result<Vec<u8>>;
@@ -29,6 +29,15 @@ pub(crate) struct Coverage<'a> {
     catalogs: Vec<(&'a Path, Catalogs)>,
     locks: Vec<Lock<'a>>,
     own: BTreeMap<Family, OwnPackages>,
+}
+
+/// What the lock files lack to install one manifest.
+#[derive(Default)]
+pub(crate) struct Missing {
+    /// Each requirement, with the manifest that declares it.
+    pub(crate) requirements: BTreeSet<(PathBuf, Declared)>,
+    /// The [switches](Manifest::switches) of all manifests that are installed with it. A change to them can switch on such a requirement.
+    pub(crate) switches: BTreeMap<PathBuf, String>,
 }
 
 /// A lock file, which is parsed when it is first needed.
@@ -70,11 +79,18 @@ impl<'a> Coverage<'a> {
         Some((manifest.kind(), path.ancestors().find(has_lock)?))
     }
 
-    /// Returns what is missing to install the manifest at `path`, each with the manifest that declares it.
+    /// Returns whether the manifest at `path` may install others that are not below its directory.
+    pub(crate) fn may_lead_out(&self, path: &Path) -> bool {
+        self.manifests.get(path).is_some_and(|manifest| {
+            manifest.is_workspace() || !manifest.local_patterns().is_empty() || !manifest.local_dependencies().is_empty()
+        })
+    }
+
+    /// Returns what is missing to install the manifest at `path`.
     ///
-    /// The members of its workspace and its local dependencies count too, even if they are excluded from the scan.
-    pub(crate) fn missing(&self, path: &Path) -> BTreeSet<(&'a Path, Declared)> {
-        let mut missing = BTreeSet::new();
+    /// The members of its workspace and its local dependencies count too, even if they are excluded from the scan or outside of it.
+    pub(crate) fn missing(&self, path: &Path) -> Missing {
+        let mut missing = Missing::default();
         let (Some((&path, manifest)), Some((kind, nearest))) = (self.manifests.get_key_value(path), self.project_of(path)) else {
             return missing;
         };
@@ -85,27 +101,38 @@ impl<'a> Coverage<'a> {
             project_of(&lock.file.path) == nearest
                 || lock.member(path).is_some_and(|it| mentions(lock.contents.get_or_init(|| contents(lock)).text(), &it))
         });
-        let none = OwnPackages::default();
-        let own = self.own.get(&family_of(manifest)).unwrap_or(&none);
-        for member in self.installed_with(path).into_iter().filter(|member| member.starts_with(nearest)) {
+        let Some(opener) = locks.first().map(|lock| lock.file) else { return missing };
+        let open = |path: &Path| (self.open)(opener, path);
+        let members = self.installed_with(path).into_iter().filter(|member| member.starts_with(nearest));
+        let members: Vec<_> = members.map(|member| (member, &self.manifests[member])).collect();
+        // npm only links a directory outside of the project, and installs nothing for it.
+        let follows_links = path.parent() == Some(nearest) && !locks.iter().all(|lock| is_of_npm(&lock.file.path));
+        let linked = if follows_links { linked::manifests(nearest, &members, &open) } else { Some(BTreeMap::new()) };
+        let linked = linked.unwrap_or_else(|| {
+            missing.requirements.insert((path.to_owned(), Declared::unread(&format!("over {} local directories", linked::MANIFESTS_MAX))));
+            BTreeMap::new()
+        });
+        let members: Vec<_> = members.into_iter().map(|(member, its)| (member, linked::resolved(nearest, member, its, &open))).collect();
+        let of_members = members.iter().map(|(member, its)| (*member, its, &self.declared_in(member) | &its.declared()));
+
+        let mut own = self.own.get(&family_of(manifest)).cloned().unwrap_or_default();
+        linked.values().for_each(|its| own.add(its));
+        for (member, its, declared) in of_members.chain(linked.iter().map(|(other, its)| (other.as_path(), its, its.declared()))) {
+            missing.switches.extend((kind != PackageType::Npm).then(|| (member.to_owned(), its.switches())));
             let place_in = |lock: &Lock<'_>| {
                 let beside = self.manifests.iter().filter(|(root, _)| root.parent() == Some(project_of(&lock.file.path)));
                 let beside = beside.filter(|(root, _)| **root == path || !(is_script(root) || is_script(path)));
-                Some(Place {
-                    member: lock.member(member)?,
-                    manifest: &self.manifests[member],
-                    roots: beside.map(|(_, root)| root).collect(),
-                    own,
-                })
+                Some(Place { member: lock.member(member)?, manifest: its, roots: beside.map(|(_, root)| root).collect(), own: &own })
             };
             let places: Vec<_> =
                 locks.iter().filter_map(|lock| Some((lock.contents.get_or_init(|| contents(lock)), place_in(lock)?))).collect();
             let is_covered = |declared: &Declared| places.iter().any(|(locked, place)| locked.covers(declared, place));
-            let declared = self.declared_in(member).into_iter();
-            missing.extend(declared.filter(|declared| !is_covered(declared)).map(|declared| (member, declared)));
+            missing
+                .requirements
+                .extend(declared.into_iter().filter(|declared| !is_covered(declared)).map(|declared| (member.to_owned(), declared)));
             if member == path && path.parent() == Some(nearest) && matches!(names::kind(path), Some(Kind::Manifest(_))) {
                 let removed = places.iter().flat_map(|(locked, place)| locked.removed_overrides(&place.roots));
-                missing.extend(removed.map(|declared| (member, declared)));
+                missing.requirements.extend(removed.map(|declared| (member.to_owned(), declared)));
             }
         }
         missing
@@ -172,6 +199,10 @@ pub(crate) fn parse(path: &Path, bytes: &[u8]) -> Option<Manifest> {
 /// Returns the paths of the files from which the manifest at `path` takes its dependencies.
 pub(crate) fn requirement_files(path: &Path, manifest: &Manifest) -> Vec<PathBuf> {
     manifest.requirement_files().into_iter().map(|name| path.with_file_name(name)).collect()
+}
+
+fn is_of_npm(lock: &Path) -> bool {
+    lock.ends_with("package-lock.json") || lock.ends_with("npm-shrinkwrap.json")
 }
 
 const fn family_of(manifest: &Manifest) -> Family {

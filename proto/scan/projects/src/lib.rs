@@ -17,6 +17,7 @@ mod exclusion;
 mod git;
 mod history;
 mod ignored;
+mod linked;
 mod locks;
 mod manifest;
 mod names;

@@ -3,7 +3,7 @@
 
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::{Path, PathBuf};
+use std::path::{Component, Path, PathBuf};
 
 use quorate_lockfile::client_settings::{self, FILE_NAMES, SettingsChange};
 use quorate_lockfile::declared::{Manifest, is_script};
@@ -172,28 +172,26 @@ fn of_removals(folder: &Earlier, now: &Found, changed: &BTreeSet<&Path>, notes: 
 
 /// Returns an item for each manifest that newly declares something that the lock files lack, because it or they have changed.
 fn of_manifests(folder: &Earlier, now: &Found, then: &Found, changed: &BTreeSet<&Path>, notes: &mut BTreeSet<String>) -> Vec<Item> {
-    if changed.is_empty() {
-        return Vec::new();
-    }
     let open_then = |_: &File, path: &Path| folder.open(path);
     let (coverage, earlier) = (Coverage::of(now, &File::open), LazyCell::new(|| Coverage::of(then, &open_then)));
-    let mut names = BTreeMap::<_, BTreeSet<_>>::new();
-    for File { path, .. } in &now.compared {
+    let mut names = BTreeMap::new();
+    for file @ File { path, .. } in &now.compared {
         let Some((ecosystem, project)) = coverage.project_of(path) else { continue };
         // A manifest that the lock file does not cover, such as an example's, counts only if another manifest installs it.
         if path.parent() != Some(project) && now.files.iter().any(|file| file.path == *path) {
             continue;
         }
-        let missing = if changed.iter().any(|file| file.starts_with(project) || file.ends_with("pnpm-workspace.yaml")) {
-            coverage.missing(path)
-        } else {
-            continue;
-        };
-        let known = if missing.is_empty() { continue } else { earlier.missing(path) };
-        for (member, declared) in missing.difference(&known) {
-            if !declared.is_feature_of_crate(ecosystem) {
-                names.entry(*member).or_default().insert(declared.name.clone());
-            } else if !changed.contains(project.join("Cargo.lock").as_path()) {
+        let has_change = changed.iter().any(|file| file.starts_with(project) || file.ends_with("pnpm-workspace.yaml"));
+        // The search does not see a change to a local dependency outside of its directory.
+        let may_have_change = path.parent() == Some(project) && coverage.may_lead_out(path);
+        let missing = if has_change || may_have_change { coverage.missing(path) } else { continue };
+        let known = if missing.requirements.is_empty() { continue } else { earlier.missing(path) };
+        for requirement @ (member, declared) in &missing.requirements {
+            let (is_new, is_feature) = (!known.requirements.contains(requirement), declared.is_feature_of_crate(ecosystem));
+            if !is_feature && (is_new || missing.switches != known.switches) {
+                let (_, lacking) = names.entry(member.clone()).or_insert_with(|| (file, BTreeSet::new()));
+                lacking.insert(declared.name.clone());
+            } else if is_new && !changed.contains(project.join("Cargo.lock").as_path()) {
                 let name = &declared.name;
                 notes.insert(format!(
                     "a new feature of `{name}` may need crates that Cargo.lock lacks: build with `--locked`, which refuses them"
@@ -202,10 +200,20 @@ fn of_manifests(folder: &Earlier, now: &Found, then: &Found, changed: &BTreeSet<
         }
     }
     // A changed manifest that no lock file covers has an item already.
-    names.retain(|path, _| !(changed.contains(path) && now.files.iter().any(|file| file.path == *path)));
-    let reason = |names| format!("its lock file does not have what it now requires of {}: update the lock file", listed(names));
-    let files = now.compared.iter().chain(&now.excluded_manifests);
-    files.filter_map(|file| Some(for_review(file, reason(names.get(file.path.as_path())?)))).collect()
+    names.retain(|path, _| !(changed.contains(path.as_path()) && now.files.iter().any(|file| file.path == *path)));
+    let item = |(path, (installer, names)): (PathBuf, (&File, BTreeSet<String>))| {
+        let is_outside = path.components().any(|part| part == Component::ParentDir);
+        let (installer_name, names) = (installer.path.display(), listed(&names));
+        let reason = if is_outside {
+            format!(
+                "`{installer_name}` installs it, and may now need a version of {names} that its own lock file lacks: update that lock file"
+            )
+        } else {
+            format!("its lock file does not have what it now requires of {names}: update the lock file")
+        };
+        for_review(&File { path, ..installer.clone() }, reason)
+    };
+    names.into_iter().map(item).collect()
 }
 
 fn listed(names: &BTreeSet<String>) -> String {

@@ -49,7 +49,7 @@ enum Client {
 }
 
 /// The packages that the manifests of a project describe.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct OwnPackages(Versions);
 
 /// Where a manifest is in the project of a lock file.

@@ -5,6 +5,7 @@ mod actions;
 #[cfg(unix)]
 mod boundary;
 mod history;
+mod linked;
 mod patches;
 mod tracked;
 mod unlocked;

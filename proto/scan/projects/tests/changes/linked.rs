@@ -1,0 +1,138 @@
+//! Local dependencies, whose requirements a client resolves for the lock file of the project that installs them.
+
+use super::{NONE, Repository};
+
+const REGISTRY: &str = "registry+https://registry.example/index";
+
+fn manifest(name: &str, more: &str) -> String {
+    format!("[package]\nname = '{name}'\nversion = '1.0.0'\n{more}\n")
+}
+
+/// Returns a `Cargo.lock` with these local crates, and `lib` 1.2.0 from a registry.
+fn cargo_lock(local: &[&str]) -> String {
+    let local: Vec<_> = local.iter().map(|name| format!("[[package]]\nname = \"{name}\"\nversion = \"1.0.0\"\n")).collect();
+    format!("version = 4\n{}[[package]]\nname = \"lib\"\nversion = \"1.2.0\"\nsource = \"{REGISTRY}\"\n", local.concat())
+}
+
+/// Returns the reasons why a scan of `root` needs a review of the changed manifests.
+fn reasons(repository: &Repository, root: &str) -> Vec<String> {
+    let items = repository.changes(root).project.items.into_iter();
+    items.filter(|item| item.entry.reviewable_digest().is_some()).filter_map(|item| item.entry.unread).collect()
+}
+
+#[test]
+fn a_crate_outside_the_project_counts_although_it_has_its_own_lock_file() {
+    for (more, counts) in [
+        ("[dependencies]\nlib = '1'", false),
+        ("[dependencies]\nlib = '1.3'", true),
+        ("[target.'cfg(unix)'.build-dependencies]\nother = '1'", true),
+        ("[dev-dependencies]\nother = '1'", false),
+        ("[dependencies]\nother.workspace = true\n[workspace.dependencies]\nother = '1'", true),
+        ("[dependencies]\nthird = { path = '../third' }\napp = { path = '../app' }", true),
+    ] {
+        let repository = Repository::with(&[
+            ("app/Cargo.toml", &manifest("app", "[dependencies]\nhelper = { path = '../helper' }")),
+            ("app/Cargo.lock", &cargo_lock(&["app", "helper"])),
+            ("helper/Cargo.toml", &manifest("helper", "")),
+            ("helper/Cargo.lock", &cargo_lock(&["helper"])),
+            ("third/Cargo.toml", &manifest("third", "[dependencies]\nother = '1'")),
+        ]);
+        repository.write(&[("helper/Cargo.toml", &manifest("helper", more))]);
+        for root in ["", "app"] {
+            let reasons = reasons(&repository, root);
+            assert_eq!(
+                reasons.iter().any(|reason| reason.contains("app/Cargo.toml` installs it")),
+                counts,
+                "{more} in `{root}`: {reasons:?}"
+            );
+        }
+        repository.commit();
+        assert_eq!(repository.changed("app"), NONE, "{more}");
+    }
+}
+
+/// Returns whether a scan of `app` needs a review after one text of a file has been replaced.
+fn needs_review(files: &[(&str, &str)], (name, old, new): (&str, &str, &str)) -> bool {
+    let repository = Repository::with(files);
+    let (_, text) = files.iter().find(|(own, text)| *own == name && text.contains(old)).unwrap();
+    repository.write(&[(name, &text.replacen(old, new, 1))]);
+    !reasons(&repository, "app").is_empty()
+}
+
+#[test]
+fn an_optional_requirement_of_a_local_crate_counts_when_a_feature_may_switch_it_on() {
+    let app = "[dependencies]\nlib = '1'\nhelper = { path = '../libs/helper' }\nfork = '1'\n[patch.crates-io]\nfork = { path = '../fork' }";
+    let helper = "[dependencies]\nother = { version = '1', optional = true }\ndeep = { workspace = true }\n[features]\ndefault = []";
+    let files = [
+        ("app/Cargo.toml", manifest("app", app)),
+        ("app/Cargo.lock", cargo_lock(&["app", "helper", "deep", "fork"])),
+        ("libs/Cargo.toml", "[workspace.dependencies]\ndeep = { path = 'deep' }".to_owned()),
+        ("libs/helper/Cargo.toml", manifest("helper", helper)),
+        ("libs/deep/Cargo.toml", manifest("deep", "")),
+        ("fork/Cargo.toml", manifest("fork", "")),
+    ];
+    let files = files.each_ref().map(|(name, text)| (*name, text.as_str()));
+    for (edit, counts) in [
+        (("app/Cargo.toml", "lib = '1'", "lib = '1.2'"), false),
+        (("libs/helper/Cargo.toml", "1.0.0", "1.0.1"), false),
+        (("app/Cargo.toml", "helper' }", "helper', features = ['other'] }"), true),
+        (("libs/helper/Cargo.toml", "[]", "['other']"), true),
+        (("libs/helper/Cargo.toml", ", optional = true", ""), true),
+        (("libs/helper/Cargo.toml", "workspace = true", "workspace = true, features = ['a']"), true),
+        (("libs/Cargo.toml", "'deep' }", "'deep', features = ['a'] }"), true),
+        (("fork/Cargo.toml", "1.0.0", "2.0.0"), true),
+    ] {
+        assert_eq!(needs_review(&files, edit), counts, "{edit:?}");
+    }
+}
+
+#[test]
+fn an_extra_of_a_local_python_package_counts_when_it_may_be_installed() {
+    let files = [
+        ("app/pyproject.toml", "[project]\nname = 'app'\ndependencies = ['helper']\n[tool.uv.sources]\nhelper = { path = '../helper' }"),
+        (
+            "app/uv.lock",
+            "version = 1\n[[package]]\nname = \"helper\"\nversion = \"1\"\nsource = { directory = \"../helper\" }\nextras = [\"x\"]\n",
+        ),
+        ("helper/pyproject.toml", "[project]\nname = 'helper'\nversion = '1'\ndependencies = []\noptional-dependencies.x = ['other']"),
+    ];
+    for (edit, counts) in [
+        (("helper/pyproject.toml", "'1'", "'1'\ndescription = 'Helps'"), false),
+        (("helper/pyproject.toml", "[]", "['other']"), true),
+        (("app/pyproject.toml", "['helper']", "['helper[x]']"), true),
+    ] {
+        assert_eq!(needs_review(&files, edit), counts, "{edit:?}");
+    }
+}
+
+#[test]
+fn a_dependency_that_a_member_inherits_from_its_workspace_counts() {
+    for (name, counts) in [("lib", false), ("other", true)] {
+        let repository = Repository::with(&[
+            ("Cargo.toml", "[workspace]\nmembers = ['app']\n[workspace.dependencies]\nlib = '1'\nother = '1'\n"),
+            ("Cargo.lock", &cargo_lock(&["app"])),
+            ("app/Cargo.toml", &manifest("app", "")),
+        ]);
+        repository.write(&[("app/Cargo.toml", &manifest("app", &format!("[dependencies]\n{name}.workspace = true")))]);
+        assert_eq!(!reasons(&repository, "").is_empty(), counts, "{name}");
+    }
+}
+
+#[test]
+fn a_local_package_of_uv_or_pnpm_counts_but_not_one_that_npm_only_links() {
+    let uv = (
+        "[project]\nname = 'app'\n[tool.uv.sources]\nhelper = { path = '../helper' }",
+        "[project]\nname = 'helper'\ndependencies = ['other']",
+    );
+    let npm = (r#"{"dependencies": {"helper": "file:../helper"}}"#, r#"{"dependencies": {"other": "1"}}"#);
+    for (name, (own, changed), (lock_name, lock), counts) in [
+        ("pyproject.toml", uv, ("uv.lock", "version = 1\n[[package]]\nname = 'app'\nsource = { virtual = '.' }\n"), true),
+        ("package.json", npm, ("pnpm-lock.yaml", "lockfileVersion: '9.0'\nimporters:\n  .: {}\n"), true),
+        ("package.json", (npm.0, r#"{"peerDependencies": {"other": "1"}}"#), ("pnpm-lock.yaml", "lockfileVersion: '9.0'\n"), true),
+        ("package.json", npm, ("package-lock.json", r#"{"lockfileVersion": 3, "packages": {}}"#), false),
+    ] {
+        let repository = Repository::with(&[(&format!("app/{name}"), own), (&format!("app/{lock_name}"), lock)]);
+        repository.write(&[(&format!("helper/{name}"), changed)]);
+        assert_eq!(reasons(&repository, "app").iter().any(|reason| reason.contains("`other`")), counts, "{lock_name}");
+    }
+}
