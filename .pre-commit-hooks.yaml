@@ -1,6 +1,6 @@
 # For https://pre-commit.com. docs/ci.md has an example.
 - id: quorate-audit
-  name: quorate audit
+  name: quorate scan
   description: Checks whether the packages of changed lock files match their source
   entry: deploy/pre-commit/audit
   # The script runs the installed `quorate`: pre-commit's own installation of Rust programs does not find one in a workspace.

@@ -42,7 +42,7 @@ jobs:
           read -ra options <<<"$OPTIONS"
           # The rebuilds stop before the job's time limit, so that the results so far are published.
           [[ " $OPTIONS" == *" --stop-after"* ]] || options+=(--stop-after 16200)
-          quorate-node attest build --url "${URL:?set the variable QUORATE_PUBLISHER_URL}" --dir "$RUNNER_TEMP/rebuilds" \
+          quorate publish attest build --url "${URL:?set the variable QUORATE_PUBLISHER_URL}" --dir "$RUNNER_TEMP/rebuilds" \
             --cache-dir "$RUNNER_TEMP/cache" --out "$RUNNER_TEMP/findings/findings.json" "${options[@]}"
       - uses: actions/upload-artifact@330a01c490aca151604b8cf639adc76d48f6c5d4 # v5.0.0
         with:
@@ -68,7 +68,7 @@ jobs:
       - name: Sign
         env:
           QUORATE_PUBLISHER_KEY: ${{ secrets.QUORATE_PUBLISHER_KEY }}
-        run: quorate-node attest sign "$RUNNER_TEMP/findings/findings.json" --url "$URL" --out "$RUNNER_TEMP/site"
+        run: quorate publish attest sign "$RUNNER_TEMP/findings/findings.json" --url "$URL" --out "$RUNNER_TEMP/site"
       - uses: actions/upload-pages-artifact@7b1f4a764d45c48632c6b24a0339c27f5614fb0b # v4.0.0
         with:
           path: ${{ runner.temp }}/site

@@ -72,7 +72,7 @@ jobs:
           read -ra options <<<"$OPTIONS"
           # The token of a public repository can read nothing private, so it can be sent with every request.
           if [ "$IS_PUBLIC" = true ] && [ -z "${GH_TOKEN:-}" ]; then options+=(--git-all-public github.com); fi
-          quorate-node check "${options[@]}" "$RUNNER_TEMP"/release/*
+          quorate publish check "${options[@]}" "$RUNNER_TEMP"/release/*
 
   # Only this job can get a token for the registry. It runs none of the package's code.
   publish:

@@ -39,7 +39,7 @@ spec:
     QUORATE_ATTEST_SHA256: $[[ inputs.sha256 ]]
   before_script:
     - |
-      # Get `quorate-node`.
+      # Get `quorate-node`, which runs `quorate publish attest`. The jobs call it directly, because an image may lack `quorate`.
       scratch=$(mktemp -d)
       if [ -n "$QUORATE_ATTEST_WHEEL" ]; then
         curl --fail --silent --show-error --location --retry 3 --output "$scratch/download" "$QUORATE_ATTEST_WHEEL"

@@ -58,6 +58,7 @@ quorate-audit:
   script:
     - |
       # Choose the command. A policy without its server must fail, so either input chooses `quorate scan --verdicts-only`.
+      # Its earlier spelling, `audit`, also works if the installed program is older than this template.
       subcommand=scan
       if [ -n "$QUORATE_POLICY$QUORATE_SERVER" ]; then subcommand=audit; fi
       # GitLab also sets the variable of an input that was not given, and `quorate` rejects an empty file name.

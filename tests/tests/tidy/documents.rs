@@ -51,7 +51,8 @@ fn links_between_documents_lead_somewhere() {
 fn only_the_changelog_has_the_old_spellings_of_commands() {
     let of_node = ["audit", "check", "attest"].map(|command| format!("quorate-node {command}"));
     let old: Vec<_> = OLD_COMMANDS.split(' ').map(|command| format!("quorate {command}")).chain(of_node).collect();
-    for path in tracked(".md").into_iter().filter(|path| !path.ends_with("CHANGELOG.md")) {
+    let copied_workflows = tracked(".yml").into_iter().filter(|path| path.starts_with(root().join("deploy/github")));
+    for path in tracked(".md").into_iter().filter(|path| !path.ends_with("CHANGELOG.md")).chain(copied_workflows) {
         let text = fs::read_to_string(&path).unwrap();
         assert_eq!(old.iter().find(|command| text.contains(*command)), None, "in {}", path.display());
     }

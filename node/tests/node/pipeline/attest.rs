@@ -202,7 +202,7 @@ fn on_github_no_pull_request_starts_a_job_and_only_the_signing_step_has_the_key(
     assert_eq!(jobs["sign"]["environment"], "quorate-publisher");
     let signing: Vec<_> = jobs["sign"]["steps"].as_array().unwrap().iter().filter(|step| step["run"].is_string()).collect();
     assert!(matches!(signing[..], [step] if step["env"][KEY] == "${{ secrets.QUORATE_PUBLISHER_KEY }}"));
-    assert!(signing[0]["run"].as_str().unwrap().starts_with("quorate-node attest sign "));
+    assert!(signing[0]["run"].as_str().unwrap().starts_with("quorate publish attest sign "));
 
     // Without programs on the machine, the setup action goes the way on which it could use a cache. This `cargo` ends the job there.
     std::os::unix::fs::symlink("/bin/false", folder.path().join("cargo")).unwrap();
