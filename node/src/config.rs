@@ -497,6 +497,13 @@ mod tests {
     }
 
     #[test]
+    fn the_manual_states_the_default_limits() {
+        let line = |key| format!("{key} = {}\n", quorate_tests::example::documented_default("`[limits]` in node.toml", key));
+        let stated = load(&format!("{SMALLEST}[limits]\n{}", ["wall_seconds", "memory_bytes", "process_count_max"].map(line).concat()));
+        assert_eq!(format!("{:?}", stated.unwrap().limits), format!("{:?}", load(SMALLEST).unwrap().limits));
+    }
+
+    #[test]
     fn the_example_has_every_key_and_its_defaults() {
         let example = include_str!("../node.example.toml");
         assert_eq!(quorate_tests::example::missing_keys::<Config>(example), Vec::<String>::new());

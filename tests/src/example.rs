@@ -43,6 +43,17 @@ pub fn other_defaults<T: DeserializeOwned + Debug>(example: &str) -> Vec<String>
     other
 }
 
+/// Returns the value that the page of settings states as the default of a key, as TOML. `table` is the heading of the key's table.
+///
+/// The page's generator reads literal defaults from the code, but takes the others from doc comments, which can be wrong.
+pub fn documented_default(table: &str, key: &str) -> &'static str {
+    let (_, section) = include_str!("../../docs/reference/settings.md").split_once(&format!("# {table}\n")).expect("a heading");
+    let mut rows = section.lines().take_while(|line| !line.starts_with('#'));
+    let row = rows.find(|row| row.starts_with(&format!("| `{key}` |"))).expect("a row for the key");
+    let mut spans = row.split(" | ").nth(2).expect("a default").split('`').skip(1).step_by(2);
+    spans.find(|span| format!("key = {span}").parse::<Table>().is_ok()).expect("a value")
+}
+
 fn read<T: DeserializeOwned>(table: Table) -> Result<T, String> {
     Value::Table(table).try_into().map_err(|error: toml::de::Error| error.message().to_owned())
 }

@@ -275,3 +275,36 @@ fn states(accept: &Accept) -> BTreeSet<State> {
 fn is_older(signed_at: Timestamp, days: u32, now: Timestamp) -> bool {
     now.unix_seconds().saturating_sub(signed_at.unix_seconds()) > i64::from(days) * 24 * 60 * 60
 }
+
+#[cfg(test)]
+mod tests {
+    use quorate_proto::track_record::DepartureKind;
+    use quorate_tests::example::documented_default;
+    use quorate_tests::{Member, policy};
+
+    use super::*;
+    use crate::Policy;
+
+    /// Returns the values that apply under a policy with these keys and tables.
+    fn in_effect(keys: &str, tables: &str) -> String {
+        let members = policy(1, &[Member::new(1)]).replace("version = 1", &format!("version = 7\n{keys}"));
+        let policy = Policy::parse(&format!("{members}\n{tables}")).expect("a valid policy");
+        let (rules, gate, cooldowns) = (&policy.rules()[0], policy.gate(), policy.cooldowns().unwrap_or_default());
+        let sources = [SourceKind::Git, SourceKind::SourceArchive, SourceKind::SourceDistribution].map(|kind| rules.allows_source(kind));
+        let signals = [DepartureKind::Unsigned, DepartureKind::InstallScript].map(|kind| cooldowns.for_signal(kind, gate.wait()));
+        let waits = [rules.grace, gate.verified_wait().unwrap_or_default(), cooldowns.for_checked(), cooldowns.for_unchecked()];
+        format!("{sources:?} {signals:?} {waits:?}")
+    }
+
+    #[test]
+    fn the_manual_states_the_defaults_that_apply() {
+        let table = |name: &str, keys: &[&str]| {
+            let line = |key: &&str| format!("{key} = {}\n", documented_default(&format!("`[{name}]` in policy.toml"), key));
+            format!("[{name}]\n{}", keys.iter().map(line).collect::<Vec<_>>().concat())
+        };
+        let cooldowns = table("cooldown", &["checked", "unchecked", "weak_signal", "strong_signal"]);
+        let tables = [table("allow", &["sources"]), table("gate", &["verified_wait_hours"]), cooldowns].concat();
+        let grace = format!("grace_minutes = {}", documented_default("Policy", "grace_minutes"));
+        assert_eq!(in_effect(&grace, &tables), in_effect("", ""));
+    }
+}
