@@ -5,11 +5,11 @@ use std::path::Path;
 
 use quorate_lockfile::target::{Choice, Names};
 use quorate_lockfile::{Entry, Target};
-use quorate_proto::{Digest, Purl, Timestamp};
+use quorate_proto::{Digest, PackageType, Purl, Timestamp};
 use quorate_tally::advisories::Advisories;
 use quorate_tally::conclusion::{Conclusion, Details};
 use quorate_tally::decision::{Decision, Ground, Question, decide};
-use quorate_tally::{Policy, State};
+use quorate_tally::{Disposition, Policy, State};
 
 use crate::reason::Reason;
 use crate::result::PackageResult;
@@ -136,8 +136,17 @@ impl Facts<'_> {
         match decision.ground {
             Ground::NoVerdict if decision.details.caveat.is_none() => None,
             Ground::OtherBytes(published) => other_bytes(entry, published),
+            _ if decision.disposition == Disposition::Met && self.is_of_other_release(entry, digest) => None,
             _ => Some(of_decision(entry, decision)),
         }
+    }
+
+    /// Returns whether a pinned file is known only as that of another release. Its verdict may count against the entry, but not for it.
+    fn is_of_other_release(self, entry: &Entry, digest: Digest) -> bool {
+        // The files of these registries contain their package's name. A jar or an action can have several names.
+        let names_itself = |own: &&Purl| matches!(own.kind(), Some(PackageType::Pypi | PackageType::Npm | PackageType::Cargo));
+        let Some(own) = entry.purl.as_ref().filter(names_itself).filter(|own| own.version().is_some()) else { return false };
+        self.known.iter().filter(|file| file.artifact.digest == digest).all(|file| !own.is_same_release(&file.artifact.slot.package))
     }
 
     fn decide(self, entry: &Entry, digest: Option<Digest>) -> Decision {
