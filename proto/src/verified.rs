@@ -45,7 +45,7 @@ pub enum RejectError {
     #[error("the statement was rejected")]
     Statement(#[source] StatementError),
     /// Signed outside of the certificate's validity.
-    #[error("signed at {signed_at}, but the node's certificate is not valid then (it ends at {not_after})")]
+    #[error("signed at {}, but the node's certificate is not valid then (it ends at {})", signed_at.to_minute(), not_after.to_minute())]
     ExpiredCertificate {
         /// The time of signing, by the node's own clock.
         signed_at: Timestamp,

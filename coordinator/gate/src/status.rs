@@ -7,7 +7,7 @@ use axum::extract::State;
 use axum::http::{HeaderMap, header};
 use axum::response::{Html, IntoResponse as _, Response};
 use maud::{DOCTYPE, Markup, html};
-use quorate_report::advice::{ADVISORY_SEARCH, DO_NOT_INSTALL, search_command, suspected_backdoor};
+use quorate_report::advice::{DO_NOT_INSTALL, Search, suspected_backdoor};
 use quorate_report::page;
 use quorate_tally::State as VerdictState;
 
@@ -77,13 +77,12 @@ fn steps(line: &Line) -> Markup {
         }
         scan => ("Read the evidence:", scan.unwrap_or_else(|| format!("quorate verify --explain {}", line.package))),
     };
-    let has_advisory = line.state == Some(VerdictState::Compromised);
-    let search = if has_advisory { ADVISORY_SEARCH.to_owned() } else { search_command(&line.package.to_string()) };
-    let is_backdoor = line.action == Action::Block && matches!(line.state, Some(VerdictState::Suspect | VerdictState::Compromised));
+    let backdoor =
+        line.state.filter(|state| line.action == Action::Block && matches!(state, VerdictState::Suspect | VerdictState::Compromised));
     html! {
         ol {
-            @if is_backdoor {
-                @for step in suspected_backdoor(search) {
+            @if let Some(state) = backdoor {
+                @for step in suspected_backdoor(Search::for_file(state, &line.package, line.digest)) {
                     li { (step.text) @if let Some(command) = &step.command { pre { (command) } } }
                 }
             } @else {

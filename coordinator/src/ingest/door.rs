@@ -97,7 +97,7 @@ fn check_size(item: &FeedItem) -> Result<(), Refused> {
 }
 
 fn from_the_future(signed_at: Timestamp, now: Timestamp) -> Refused {
-    Refused { name: reason::FUTURE, detail: format!("signed at {signed_at}, but it is {now} here") }
+    Refused { name: reason::FUTURE, detail: format!("signed at {}, but it is {} here", signed_at.to_minute(), now.to_minute()) }
 }
 
 impl Door {

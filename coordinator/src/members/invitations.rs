@@ -106,10 +106,10 @@ impl Terms {
 impl fmt::Display for Status {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Open(until) => write!(f, "open until {until}"),
+            Self::Open(until) => write!(f, "open until {}", until.to_minute()),
             Self::Used(operator) => write!(f, "used by {operator}"),
             Self::Withdrawn => f.write_str("withdrawn"),
-            Self::Expired(until) => write!(f, "expired at {until}"),
+            Self::Expired(until) => write!(f, "expired at {}", until.to_minute()),
         }
     }
 }

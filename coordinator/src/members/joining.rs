@@ -45,7 +45,7 @@ pub enum Refusal {
     #[error("this invitation was withdrawn: ask for a new one")]
     Withdrawn,
     /// It is too late.
-    #[error("this invitation was valid until {0}: ask for a new one")]
+    #[error("this invitation was valid until {}: ask for a new one", .0.to_minute())]
     Expired(Timestamp),
     /// The invitation is for another name.
     #[error("this invitation is for the name `{0}`: pass `--name {0}`")]

@@ -91,10 +91,10 @@ fn admit(envelope: &[u8], policy: &Policy, now: Timestamp) -> Result<VerifiedOrd
     let Order { signer, signed_at, until, .. } = order.order();
     let refused = |name, detail| Err(Refused { name, detail });
     if order.is_ahead_of(now) {
-        return refused(reason::FUTURE, format!("signed at {signed_at}, but it is {now} here"));
+        return refused(reason::FUTURE, format!("signed at {}, but it is {} here", signed_at.to_minute(), now.to_minute()));
     }
     if order.has_ended(now) {
-        return refused(ENDED, format!("the order was in force until {until}: sign a new one"));
+        return refused(ENDED, format!("the rebuild request expired at {}: sign a new one", until.to_minute()));
     }
     if !policy.takes_order(order.order()) {
         return refused(UNHEARD, format!("the policy does not let {signer} order rebuilds{}", policy.limit_in_words(*signer)));

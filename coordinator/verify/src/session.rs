@@ -8,6 +8,7 @@ use quorate_proto::bundle::Bundle;
 use quorate_proto::verified::FeedItem;
 use quorate_proto::{ArtifactId, Digest, ModuleSum, PackageType, Purl};
 use quorate_report::text::plain;
+use quorate_tally::advisories::Notice;
 use quorate_tally::decision::Question;
 use quorate_tally::{Disposition, Policy};
 
@@ -78,6 +79,12 @@ pub struct UnknownPackage {
 /// Removes the qualifier that selects an action's directory, because a server knows only the repository by name.
 fn without_directory(package: &Purl) -> Purl {
     if package.is_action() { package.clone().without_qualifier("file_name") } else { package.clone() }
+}
+
+/// Returns whether an assessment already shows an advisory against `release`. A signer may have signed it for each known file too.
+fn shows(shown: &Assessment, advisory: &Notice, release: &Purl) -> bool {
+    let is_of_release = shown.subject.artifact().is_some_and(|file| file.slot.is_of(release));
+    shown.advisories.iter().any(|own| own == advisory || (is_of_release && own.id == advisory.id && own.reason == advisory.reason))
 }
 
 impl Session {
@@ -190,9 +197,9 @@ impl Session {
             meant.include(release) && release.path() == purl.path() && architectures.is_none_or(|(named, asked)| named == asked)
         };
         for release in [purl.clone()].into_iter().chain(advisories.releases_of(policy, purl).into_iter().filter(is_meant)) {
-            let subject = Subject::Release(release);
+            let subject = Subject::Release(release.clone());
             let against = advisories.against(policy, subject.question());
-            if against.iter().any(|advisory| found.assessments.iter().all(|shown| !shown.advisories.contains(advisory))) {
+            if against.iter().any(|advisory| !found.assessments.iter().any(|shown| shows(shown, advisory, &release))) {
                 let mut assessment = assess(&self.trust, subject, &Gathered::default(), self.times);
                 assessment.apply_advisories(against, policy, self.times.as_of);
                 found.assessments.push(assessment);
@@ -444,6 +451,11 @@ fn weigh(mut known: Vec<Assessment>, name: Option<&str>) -> Vec<Assessment> {
 }
 
 impl UnknownPackage {
+    /// The package as it was asked for.
+    pub fn purl(&self) -> &str {
+        &self.purl
+    }
+
     fn note(&self) -> String {
         let instead = self.instead.as_ref().map_or_else(String::new, |instead| format!("; {instead}"));
         format!("no artifact of {} is known{instead}", self.purl)

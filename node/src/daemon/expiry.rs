@@ -33,8 +33,8 @@ pub fn finding(path: &Path, now: Timestamp) -> Finding {
     let with_cause = |error: &dyn std::error::Error| error.source().map_or_else(|| error.to_string(), |cause| format!("{error}: {cause}"));
     let found = series.as_ref().map_err(|error| with_cause(error)).and_then(|series| {
         let end = series.last().not_after();
-        series.at(now).ok_or_else(|| format!("is not valid now; it ends at {end}"))?;
-        soon(end, now).map_or_else(|| Ok(format!("ends at {end}")), Err)
+        series.at(now).ok_or_else(|| format!("is not valid now; it ends at {}", end.to_minute()))?;
+        soon(end, now).map_or_else(|| Ok(format!("ends at {}", end.to_minute())), Err)
     });
     let renew = |series: Series| {
         format!("quorate-node operator certify --root operator.key --node {} --out {}", series.last().node(), path.display())
@@ -46,7 +46,7 @@ pub fn finding(path: &Path, now: Timestamp) -> Finding {
 /// Says that a certificate ends within two weeks.
 pub fn soon(end: Timestamp, now: Timestamp) -> Option<String> {
     let (_, span) = AHEAD.iter().find(|(ahead, _)| now.plus(*ahead) >= end)?;
-    Some(format!("ends in less than {span}, at {end}"))
+    Some(format!("ends in less than {span}, at {}", end.to_minute()))
 }
 
 #[cfg(test)]

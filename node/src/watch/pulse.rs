@@ -58,7 +58,8 @@ impl Pulse {
 /// The same check for a reader of the stored state, who has no monotonic clock in common with the node.
 pub(super) fn stored_stall(polled_at: Timestamp, patience: Duration, now: Timestamp) -> Option<String> {
     let is_stalled = now.unix_seconds().abs_diff(polled_at.unix_seconds()) > patience.as_secs();
-    is_stalled.then(|| format!("no poll has ended since {polled_at}: check that the node is running, and that its clock is right"))
+    is_stalled
+        .then(|| format!("no poll has ended since {}: check that the node is running, and that its clock is right", polled_at.to_minute()))
 }
 
 #[cfg(test)]

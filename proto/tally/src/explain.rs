@@ -281,7 +281,9 @@ impl Count<'_> {
                 let open = format!("{} of {} {who} could still answer", self.open.len(), policy.seats());
                 if self.applies(state) { format!("{open}, and could not decide it") } else { open }
             }
-            State::Pending => self.grace_until.map_or_else(|| "what remains".to_owned(), |end| format!("the grace time lasts until {end}")),
+            State::Pending => {
+                self.grace_until.map_or_else(|| "what remains".to_owned(), |end| format!("the grace time lasts until {}", end.to_minute()))
+            }
         }
     }
 

@@ -336,10 +336,17 @@ impl Verdict {
         let of = |count, what| format!("{count} of {} {} {what}, threshold {}{when}", self.enrolled, self.members(), self.threshold);
         if let Some(end) = self.grace_until {
             let numbers = if self.differ > 0 { of(self.differ, "found a mismatch") } else { of(self.unverified, "could not verify it") };
-            return format!("{numbers}; the publisher has until {end} to push the commit");
+            return format!("{numbers}; the publisher has until {} to push the commit", end.to_minute());
         }
         match self.state {
-            State::Compromised => format!("advisory {}; {}", self.advisories.join(", "), of(self.agree, "rebuilt the published file")),
+            State::Compromised => {
+                let votes = if self.differ > self.agree {
+                    of(self.differ, "found a mismatch")
+                } else {
+                    of(self.agree, "rebuilt the published file")
+                };
+                format!("advisory {}; {votes}", self.advisories.join(", "))
+            }
             State::Contested => format!("{} while another quorum found a mismatch", of(self.agree, "rebuilt the published file")),
             // `identical` counts operators, so the number fits only a policy without groups.
             State::Reproduced if self.groups.is_empty() => of(self.identical(), "rebuilt the published bytes"),
@@ -348,12 +355,16 @@ impl Verdict {
             State::Explained if self.cleared() > 0 => {
                 let (cleared, all, vouches) = (self.cleared(), self.votes.len(), self.vouches.join(", "));
                 format!(
-                    "{cleared} of {all} operators found only what vouch {vouches} clears; {}",
+                    "{cleared} of {all} operators found only what the approval {vouches} covers; {}",
                     of(self.agree, "rebuilt the published file")
                 )
             }
             State::Explained => {
-                let shared = format!("rebuilt the published file, {} got the difference of vouch {}", self.shared, self.vouches.join(", "));
+                let shared = format!(
+                    "rebuilt the published file, {} got the difference that the approval {} covers",
+                    self.shared,
+                    self.vouches.join(", ")
+                );
                 of(self.agree, &shared)
             }
             State::Suspect if self.finding.is_some() => of(self.shared, "found a mismatch"),

@@ -102,12 +102,12 @@ impl Command {
         }
     }
 
-    /// Returns whether the human output is prose, whose lines may be wrapped. The other commands print code, keys or files.
+    /// Returns whether the human output is prose, whose lines may be wrapped. The other commands print code or files.
     pub(crate) fn prints_prose(&self) -> bool {
         match self {
-            Self::Scan(_) | Self::Verify(_) | Self::Incident(_) | Self::Log(_) | Self::Export(ExportCommand::Bundle(_)) => true,
+            Self::Scan(_) | Self::Verify(_) | Self::Trust(_) | Self::Incident(_) | Self::Log(_) => true,
+            Self::Export(command) => matches!(command, ExportCommand::Bundle(_)),
             Self::Audit(args) => !args.entries,
-            Self::Trust(args) => matches!(args.policy_command, None | Some(commands::policy::PolicyCommand::Doctor)),
             _ => false,
         }
     }

@@ -218,7 +218,7 @@ impl fmt::Display for Criteria {
         let listed =
             self.list.as_ref().map(|file| format!("packages in {file}")).or(self.advisory.as_ref().map(|id| format!("advisory {id}")));
         let packages = listed.or_else(|| any_of("package", &self.purl));
-        let rest = self.parameters().into_iter().filter_map(|(_, words, value)| Some(format!("{words} {}", value?)));
+        let rest = self.parameters(Timestamp::to_minute).into_iter().filter_map(|(_, words, value)| Some(format!("{words} {}", value?)));
         let all: Vec<_> = packages.into_iter().chain(any_of("tool", &self.tool)).chain(rest).collect();
         f.write_str(&all.join(", "))
     }
@@ -232,8 +232,8 @@ fn any_of(what: &str, values: &[impl fmt::Display]) -> Option<String> {
 impl Criteria {
     /// The parameters of a coordinator's index, each with its name in words. Without `tool` and `purl`, which depend on the versions
     /// that it knows.
-    fn parameters(&self) -> [(&'static str, &'static str, Option<String>); 10] {
-        let time = |time: Option<Timestamp>| time.map(|time| time.to_string());
+    fn parameters(&self, write_time: fn(Timestamp) -> String) -> [(&'static str, &'static str, Option<String>); 10] {
+        let time = |time: Option<Timestamp>| time.map(write_time);
         [
             ("digest", "digest", self.digest.map(|digest| digest.to_string())),
             ("commit", "commit", self.commit.as_ref().map(|commit| commit.0.clone())),
@@ -250,7 +250,7 @@ impl Criteria {
 
     /// The query parameters for a coordinator's index, except for `tool` and `purl`.
     pub(crate) fn to_query(&self) -> Vec<(&'static str, String)> {
-        self.parameters().into_iter().filter_map(|(name, _, value)| Some((name, value?))).collect()
+        self.parameters(|time| time.to_string()).into_iter().filter_map(|(name, _, value)| Some((name, value?))).collect()
     }
 
     /// Whether the criteria are about files, and not only about who signed results and when. What was built with an affected file is

@@ -28,8 +28,7 @@ impl Answer {
     /// Prints the answer. If the reader closes the pipe early (`| head`), the exit code stays the same.
     pub(crate) fn print(&self) -> Exit {
         for note in &self.notes {
-            let label = if note.starts_with("warning: ") { "" } else { "note: " };
-            say(&format!("{label}{}", visible(note)));
+            say(&format!("note: {}", visible(note)));
         }
         let mut stdout = io::stdout().lock();
         match stdout.write_all(self.stdout.as_bytes()).and_then(|()| stdout.flush()) {

@@ -4,13 +4,14 @@ use std::fmt::Write as _;
 
 use quorate_proto::ArtifactId;
 use quorate_proto::track_record::Weight;
-use quorate_report::advice::{self, Decision};
+use quorate_report::advice::{self, Decision, Search};
 pub(crate) use quorate_report::text::word;
 use quorate_report::text::{Paint, Tone, count, plain, sentence, short, visible};
 use quorate_tally::conclusion::Details;
 use quorate_tally::{Ballot, Consequence, Disposition, Flag, Proposal, State, Vote};
 use quorate_verify::assess::{Assessment, PublishedFile, Subject};
 use quorate_verify::claim::{LogCheck, Opinion, VerdictCheck};
+use quorate_verify::session::UnknownPackage;
 use quorate_verify::trusted_log::Witnessed;
 
 /// Width of the labels below the first line.
@@ -70,14 +71,18 @@ pub(crate) fn verdict(assessment: &Assessment, paint: Paint) -> String {
     text
 }
 
-/// Joins the entries about files. Without any, the decision is a hold, and the notes say what is not known.
-pub(crate) fn entries(texts: impl Iterator<Item = String>, paint: Paint) -> String {
-    let text = texts.collect::<Vec<_>>().join("\n");
-    if !text.is_empty() {
-        return text;
+/// Joins the entries about files, and adds a hold for the `unknown` packages, which have none. The notes say what is known instead.
+pub(crate) fn entries(texts: impl Iterator<Item = String>, unknown: &[UnknownPackage], paint: Paint) -> String {
+    let mut texts: Vec<_> = texts.collect();
+    if texts.is_empty() || !unknown.is_empty() {
+        let label = paint.tone(Decision::Hold.tone(), Decision::Hold.label());
+        let names: Vec<_> = unknown.iter().map(|package| plain(package.purl())).collect();
+        let about = if texts.is_empty() { String::new() } else { format!(" on {}", names.join(", ")) };
+        texts.push(format!(
+            "{label}  There is no verdict{about}. Wait for the operators, or check it on your own machine with `quorate scan`.\n"
+        ));
     }
-    let label = paint.tone(Decision::Hold.tone(), Decision::Hold.label());
-    format!("{label}  There is no verdict. Wait for the operators, or check it on your own machine with `quorate scan`.\n")
+    texts.join("\n")
 }
 
 /// Renders the section "What to do". It is empty if nothing has to be done.
@@ -85,9 +90,9 @@ pub(crate) fn what_to_do(assessment: &Assessment, proposal: Option<&Proposal>, p
     let verdict = &assessment.verdict;
     // The verdict on an unknown file or release is about a placeholder, which no suggested command may name.
     let steps = if assessment.subject.artifact().is_none() && verdict.state == State::Compromised {
-        advice::suspected_backdoor(advice::ADVISORY_SEARCH.to_owned())
+        advice::suspected_backdoor(Search::Advisories)
     } else if assessment.published.is_some() {
-        advice::suspected_backdoor(advice::search_command(&verdict.artifact.digest.to_string()))
+        advice::suspected_backdoor(Search::File(verdict.artifact.digest))
     } else if assessment.disposition == Disposition::Met && !verdict.state.is_verified() {
         // The user's policy lets this state pass, so the advice against installing the file does not apply.
         Vec::new()
@@ -152,7 +157,7 @@ fn headline_source(assessment: &Assessment) -> String {
     Details { sources: assessment.verdict.source_kinds(results), ..Details::default() }.source()
 }
 
-/// Renders the first lines: the decision, the state, the votes, the advisories, the file and its source.
+/// Renders the first lines: the decision, the state, the votes, the advisories and approvals, the file and its source.
 fn head(assessment: &Assessment, paint: Paint) -> String {
     let verdict = &assessment.verdict;
     let mut text = first_line(assessment, &why(assessment), paint);
@@ -166,6 +171,9 @@ fn head(assessment: &Assessment, paint: Paint) -> String {
     line(&mut text, "votes", &(plain(&verdict.counted()) + &log_suffix(&assessment.log)));
     for advisory in &assessment.advisories {
         line(&mut text, "advisory", &format!("{}: {}", plain(&advisory.id), plain(&advisory.reason)));
+    }
+    if !verdict.vouches.is_empty() {
+        line(&mut text, "approval", &plain(&verdict.vouches.join(", ")));
     }
     line(&mut text, "artifact", &about(assessment));
     if assessment.voters() > 0 {

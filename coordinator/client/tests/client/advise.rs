@@ -124,6 +124,19 @@ fn everything_that_a_question_finds_is_declared_and_taken_back_in_one_step() {
 }
 
 #[test]
+fn verify_shows_an_advisory_against_a_release_once_for_each_file_and_for_each_release_without_a_file() {
+    let network = network();
+    network.world.file("bad.txt", b"pkg:pypi/cleared@1.0\npkg:pypi/cleared@2.0\n");
+    let key = key_file(&network, 60);
+    let sent = network.ask(&["incident", "advise", "--list", "bad.txt", "--id", "INC-8", "--reason", "steals", "--key", &key, "--yes"]);
+    assert_eq!(sent.code, 0, "{}", sent.stderr);
+    for (target, entries) in [("pkg:pypi/cleared@1.0", 1), ("pkg:pypi/cleared@2.0", 1), ("pkg:pypi/cleared", 2)] {
+        let ran = network.ask(&["verify", target]);
+        assert_eq!((ran.code, ran.stdout.matches("FAIL  ").count()), (1, entries), "{target}: {}", ran.stdout);
+    }
+}
+
+#[test]
 fn an_advisory_by_a_stranger_is_refused() {
     let network = network();
     let ran = advise(&network, &key_file(&network, 61), &["--yes"]);

@@ -1,6 +1,7 @@
 //! `quorate audit` with a real coordinator.
 
 use quorate_proto::Digest;
+use quorate_tests::identical;
 
 use crate::questions::network;
 use crate::world::{CONTENT, World};
@@ -30,18 +31,35 @@ pub(crate) fn write_files(world: &World) {
 }
 
 #[test]
+fn the_hash_of_a_verified_file_verifies_no_other_release() {
+    let world = World::with(vec![identical(&World::new().artifact); 3]);
+    for (requirement, code) in [("Click==8.1.8.0", 0), ("click==8.1.9", 3), ("other==8.1.8", 3)] {
+        world.file("requirements.txt", format!("{requirement} --hash={}\n", world.artifact.digest).as_bytes());
+        let ran = world.ask(world.routes(), &["scan", "--verdicts-only", "requirements.txt"]);
+        assert_eq!(ran.code, code, "{requirement}: {}{}", ran.stdout, ran.stderr);
+    }
+}
+
+#[test]
 fn packages_of_lock_files() {
     let network = network();
     write_files(&network.world);
     let ran = network.ask(&["audit", "requirements.txt"]);
-    insta::assert_snapshot!(ran.stdout, @r"
-    FAIL     pkg:pypi/evil@1.0     suspect (critical): 5 of 5 operators found a mismatch and got the same file, threshold 3 [source: git] (more.txt:1)
-    HOLD     pkg:pypi/fresh@1.0    waiting (pending): 2 matched, 0 mismatched, 0 could not build; 2 of 5 operators have answered, threshold 3 [source: git] (requirements.txt:4)
-    HOLD     pkg:pypi/unheard@2.0  not verified (unknown): nobody has rebuilt it yet (more.txt:2)
-    details  quorate verify --explain PACKAGE
-    read     constraints.txt, more.txt, requirements.txt
-    passed   rebuilt from git (2)
-    2 of 5 packages verified; 1 not verified, 1 waiting, 1 suspect
+    insta::assert_snapshot!(crate::world::masked(&ran.stdout), @r"
+    FAIL  evil 1.0  (pypi, more.txt:1)
+          Suspect (critical): 5 of 5 operators found a mismatch and got the same file, threshold 3 [source: git].
+          Details: quorate verify --explain sha256:<hex>
+
+    HOLD  fresh 1.0  (pypi, requirements.txt:4)
+          Waiting (pending): 2 matched, 0 mismatched, 0 could not build; 2 of 5 operators have answered, threshold 3 [source: git].
+          Details: quorate verify --explain pkg:pypi/fresh@1.0
+
+    HOLD  unheard 2.0  (pypi, more.txt:2)
+          Not verified (unknown): nobody has rebuilt it yet.
+
+    Read constraints.txt, more.txt, requirements.txt.
+    2 of 5 packages verified; 1 not verified, 1 waiting, 1 suspect.
+    Rebuilt from git (2).
     Scan failed. Remove each suspect release. If it was installed, rotate the credentials that those machines could reach.
     ");
     assert_eq!(ran.code, 1);
@@ -50,12 +68,12 @@ fn packages_of_lock_files() {
     for (arguments, code, part) in [
         // Without a name the lock files of the folder count.
         (&["audit"][..], 1, "3 of 6 packages verified"),
-        (&["audit", "package-lock.json"], 0, "1 of 1 package verified\n"),
-        (&["audit", "changed.json"], 1, "suspect (other-bytes): not the published file: that is sha256:"),
-        (&["audit", "part.txt"], 3, "not verified (partly): 1 of its 2 files are not known"),
+        (&["audit", "package-lock.json"], 0, "1 of 1 package verified.\n"),
+        (&["audit", "changed.json"], 1, "Suspect (other-bytes): not the published file: that is sha256:"),
+        (&["audit", "part.txt"], 3, "Not verified (partly): 1 of its 2 files are not known"),
         (&["audit", "part.txt", "--allow-unknown"], 0, "partly"),
         // The second hash is that of another package's suspect file.
-        (&["audit", "beside.txt", "--allow-unknown"], 1, "FAIL     pkg:pypi/click@8.1.8  suspect"),
+        (&["audit", "beside.txt", "--allow-unknown"], 1, "FAIL  click 8.1.8  (pypi, beside.txt:1)\n      Suspect"),
         (&["audit", "requirements.txt", "--platform", "beos"], 2, ""),
         (&["audit", "requirements.txt", "--python", "2.7"], 2, ""),
         (&["audit", "requirements.txt", "--allow-unknown"], 1, "FAIL "),
@@ -83,7 +101,7 @@ fn a_package_from_an_unusual_host_is_not_called_rebuilt() {
     let audit = ["audit", "package-lock.json"];
     for (host, code, part) in [
         ("registry.example", 3, "1 of 3 packages verified"),
-        ("evil.example", 3, "pkg:npm/left-pad@1.3.0  not verified (other-host): comes from evil.example, unlike most packages here"),
+        ("evil.example", 3, "Not verified (other-host): comes from evil.example, unlike most packages here"),
     ] {
         let others = [package("a", "1.0.0", "registry.example"), package("b", "1.0.0", "registry.example")].join(",");
         let lock = format!(r#"{{"lockfileVersion": 3, "packages": {{{others},{}}}}}"#, package("left-pad", "1.3.0", host));
@@ -134,16 +152,16 @@ fn packages_without_results_wait_until_they_are_old_enough() {
         )
     };
     file("uv.lock", &dated("2024-05-01T00:00:00Z"));
-    let unheard = "not verified (unknown): nobody has rebuilt it yet";
+    let unheard = "Not verified (unknown): nobody has rebuilt it yet";
     for (name, min_age, code, part) in [
         // Operators have signed that `fresh` was published on the 14th of January 2026.
-        ("pending.txt", "2026-02-01", 0, "WARN     pkg:pypi/fresh@1.0  waiting (pending): 2 matched"),
-        ("pending.txt", "2026-01-01", 1, "FAIL     pkg:pypi/fresh@1.0  waiting (pending): 2 matched"),
+        ("pending.txt", "2026-02-01", 0, "WARN  fresh 1.0  (pypi, pending.txt:1)\n      Waiting (pending): 2 matched"),
+        ("pending.txt", "2026-01-01", 1, "FAIL  fresh 1.0  (pypi, pending.txt:1)\n      Waiting (pending): 2 matched"),
         ("any-file.txt", "2026-02-01", 1, "too young, since nobody knows when it was published"),
         ("uv.lock", "14d", 0, &format!("{unheard}; published 2024-05-01")),
         ("uv.lock", "2024-01-01", 1, &format!("{unheard}; too young, published 2024-05-01")),
         ("undated.txt", "14d", 1, &format!("{unheard}; too young, since nobody knows when it was published")),
-        ("git.txt", "14d", 3, "not verified (git): comes from the repository"),
+        ("git.txt", "14d", 3, "Not verified (git): comes from the repository"),
     ] {
         let ran = network.ask(&["audit", name, "--min-age", min_age]);
         assert!(ran.code == code && ran.stdout.contains(part), "{name} {min_age}: {} {}{}", ran.code, ran.stdout, ran.stderr);

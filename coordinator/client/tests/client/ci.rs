@@ -97,7 +97,7 @@ fn a_job_with_a_policy_fails_for_what_is_new() {
     {
         let run = |inputs: &[_]| service(&runner, &[&[("policy", "policy.toml")], inputs].concat());
         let job = run(&[("server", &network.server)]);
-        assert!(job.code == 1 && job.log.contains("FAIL     pkg:pypi/evil@1.0"), "{}", job.log);
+        assert!(job.code == 1 && job.log.contains("FAIL  evil 1.0"), "{}", job.log);
         assert!(read(&format!("quorate-audit.{format}")).contains(report));
         assert!(job.used.is_empty(), "{:?}", job.used);
         // The report of a job without a server is the baseline of the next.

@@ -101,7 +101,7 @@ fn an_explanation_fits_on_one_screen() {
       5. Find the packages that were built with it:
            quorate incident affected --digest sha256:<hex>
       6. Keep the evidence for your report:
-           quorate export bundle sha256:<hex> -o suspect.quorate
+           quorate export bundle sha256:<hex> -o suspect-<hex>.quorate
       7. If you are a trusted signer, warn others with an advisory:
            quorate incident declare advisory --digest sha256:<hex> --id ID --reason TEXT --key FILE
       8. If you have read the whole file and it is harmless, approve this one file:

@@ -96,7 +96,14 @@ fn an_advisory_blocks_a_program_after_the_limit() {
     let shelf = shelf.serve();
     let ran = audit(&network, &shelf, &["--image=./image", "--allow-unknown"]);
     let lines = Webhook::start(&network.world, &shelf, &["--server", &network.server]).validate(&[image]);
-    assert!(ran.code == 1 && ran.first().contains("/opt/z-advised is its file; advisory TEAM-9"), "{} {}", ran.first(), lines[0]);
+    assert!(
+        ran.code == 1
+            && ran.first().starts_with("FAIL  ./image")
+            && ran.first_entry().contains("/opt/z-advised is its file; advisory TEAM-9"),
+        "{} {}",
+        ran.first(),
+        lines[0]
+    );
     assert_decided(&lines[0], "block", "advisory TEAM-9");
 }
 
@@ -113,5 +120,5 @@ fn a_wheel_that_a_quorum_got_with_other_bytes_is_blocked_by_the_audit_as_by_admi
     let lines = Webhook::start(&network.world, &shelf, &["--server", &network.server]).validate(&[image]);
     assert_decided(&lines[0], "block", "not the file that others got");
     let ran = audit(&network, &shelf, &["--image=./image", "--min-age=14d"]);
-    assert!(ran.code == 1 && ran.first().contains("other-bytes"), "{}{}", ran.stdout, ran.stderr);
+    assert!(ran.code == 1 && ran.first_entry().contains("other-bytes"), "{}{}", ran.stdout, ran.stderr);
 }

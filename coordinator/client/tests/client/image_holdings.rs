@@ -160,7 +160,7 @@ fn a_list_finds_the_packages_of_rpm() {
         ("libbad-1.0.0-4.el9.x86_64", "rpmdb.sqlite", 0),
     ] {
         let ran = against(list, &format!("usr/lib/sysimage/rpm/{name}"), &rpm_database(name));
-        assert!(ran.code == code && !ran.stdout.contains("NOT READ"), "{list} {name}: {}{}", ran.stdout, ran.stderr);
+        assert!(ran.code == code && !ran.stdout.contains("ERROR"), "{list} {name}: {}{}", ran.stdout, ran.stderr);
     }
 }
 

@@ -92,7 +92,9 @@ fn an_image_for_another_platform_does_not_pass_for_the_one_that_was_asked() {
         let audit = |platforms: &[&str]| network.ask(&[&["audit", "--image=./image"], kind, platforms].concat());
         assert_ends(&audit(&["--platform=linux/amd64"]), 0, "");
         assert_ends(&audit(&["--platform=linux/arm64"]), 2, "not for linux/arm64, but for linux/amd64");
-        assert_ends(&audit(&["--platform=linux/amd64", "--platform=linux/arm64"]), 2, ": the image is not for linux/arm64");
+        let both = audit(&["--platform=linux/amd64", "--platform=linux/arm64"]);
+        assert_ends(&both, 2, ": the image is not for linux/arm64");
+        assert!(both.stdout.starts_with("ERROR image\n"), "{}", both.stdout);
         assert_ends(&audit(&["--platform=windows-x86_64"]), 2, "only images for Linux");
     }
 }

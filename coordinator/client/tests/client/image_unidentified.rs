@@ -7,6 +7,9 @@ use serde_json::{Value, json};
 
 use crate::world::{Ran, World};
 
+const ONE_UNCLEAR: &str = ": 1 unclear, so a listed package cannot be ruled out.\nScan failed.\n";
+const ONE_LISTED: &str =
+    ": 1 listed.\nScan failed. Remove each listed release. If it was installed, rotate the credentials that those machines could reach.\n";
 const LISTED: &str = "pkg:maven/org.example/bad@1.0.0";
 
 /// An image with one file.
@@ -100,7 +103,7 @@ fn every_format_names_the_file_and_the_remedy() {
         let is_complete = ["/app/x.jar", "unclear", "--sbom"].iter().all(|text| ran.stdout.contains(text));
         assert!(ran.code == 3 && is_complete && !ran.stdout.contains("none is listed"), "{format}: {}{}", ran.stdout, ran.stderr);
     }
-    assert!(scene.search(LISTED, &[]).stdout.ends_with("1 unclear, so a listed package cannot be ruled out.\nScan failed.\n"));
+    assert!(scene.search(LISTED, &[]).stdout.ends_with(ONE_UNCLEAR));
     assert_eq!(scene.search(LISTED, &["--allow-unknown"]).code, 3);
 }
 
@@ -109,7 +112,7 @@ fn a_baseline_accepts_an_unidentified_file_only_with_its_bytes() {
     let scene = Scene::new("app/x.jar", &nameless_jar());
     assert_eq!(scene.search(LISTED, &["--report=json=known.json"]).code, 3);
     let ran = scene.search(LISTED, &["--baseline=known.json"]);
-    assert!(ran.code == 0 && ran.stdout.contains(": 1 unclear, accepted by the baseline."), "{}", ran.stdout);
+    assert!(ran.code == 0 && ran.stdout.ends_with(": 1 unclear, accepted by the baseline.\nScan passed.\n"), "{}", ran.stdout);
     layout(&scene.world.home.path().join("image"), &[tar(&[("app/x.jar", zip(&[("a/C.class", b"\xca\xfe\xba\xbe")]))])]);
     assert_eq!(scene.search(LISTED, &["--baseline=known.json"]).code, 3);
 }
@@ -149,7 +152,7 @@ fn a_manifest_title_rules_nothing_out_even_if_an_sbom_repeats_it() {
     let manifest = "Bundle-SymbolicName: org.objectweb.asm\nBundle-Version: 9.6\n";
     let scene = Scene::new("lib.jar", &zip(&[("META-INF/MANIFEST.MF", manifest), ("org/objectweb/asm/Type.class", "")]));
     let list = "pkg:maven/org.ow2.asm/asm@9.6";
-    assert!(scene.search(list, &[]).stdout.ends_with("1 unclear, so a listed package cannot be ruled out.\nScan failed.\n"));
+    assert!(scene.search(list, &[]).stdout.ends_with(ONE_UNCLEAR));
     let ran = scene.search_with(list, &sbom(scene.digest, "pkg:maven/org.objectweb.asm/lib@9.6", "/lib.jar"));
     assert!(ran.code == 3 && !ran.stdout.contains("--sbom"), "{}{}", ran.stdout, ran.stderr);
 }
@@ -159,7 +162,7 @@ fn a_listed_jar_is_not_also_unclear() {
     let pom = ("META-INF/maven/org.example/bad/pom.properties", "groupId=org.example\nartifactId=bad\nversion=1.0\n");
     let scene = Scene::new("bad-1.0.jar", &zip(&[pom, ("META-INF/MANIFEST.MF", "Bundle-Name: bad\nBundle-Version: 1.0.0\n")]));
     let ran = scene.search("pkg:maven/org.example/bad@1.0", &[]);
-    assert!(ran.stdout.contains(": 1 listed."), "{}{}", ran.stdout, ran.stderr);
+    assert!(ran.stdout.ends_with(ONE_LISTED), "{}{}", ran.stdout, ran.stderr);
 }
 
 #[test]
@@ -168,16 +171,16 @@ fn a_lock_file_is_a_clue_unless_the_release_was_pruned_or_found() {
     let other = ("app/node_modules/good/package.json", r#"{"name":"good","version":"1.0.0"}"#);
     let installed = ("app/node_modules/bad/package.json", r#"{"name":"bad","version":"1.0.0"}"#);
     for (version, is_dev, beside, end) in [
-        ("1.0.0", false, other, ": 1 unclear, so"),
-        ("1.0.0", true, ("app/bundle.js", "run()"), ": 1 unclear, so"),
+        ("1.0.0", false, other, ONE_UNCLEAR),
+        ("1.0.0", true, ("app/bundle.js", "run()"), ONE_UNCLEAR),
         ("1.0.0", true, other, ": none is listed.\nScan passed.\n"),
         ("2.0.0", false, other, ": none is listed.\nScan passed.\n"),
-        ("1.0.0", false, installed, ": 1 listed."),
+        ("1.0.0", false, installed, ONE_LISTED),
     ] {
         let lock = json!({ "lockfileVersion": 3, "packages": { "node_modules/bad": { "version": version, "dev": is_dev } } }).to_string();
         layout(&scene.world.home.path().join("image"), &[tar(&[("app/package-lock.json", lock.as_str()), beside])]);
         let ran = scene.search("pkg:npm/bad@1.0.0", &[]);
-        assert!(ran.stdout.contains(end), "{lock} {beside:?}: {}{}", ran.stdout, ran.stderr);
+        assert!(ran.stdout.ends_with(end), "{lock} {beside:?}: {}{}", ran.stdout, ran.stderr);
     }
 }
 

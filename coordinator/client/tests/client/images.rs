@@ -137,7 +137,7 @@ fn files_are_held_against_the_published_packages_whatever_the_image_says() {
         honest.stdout,
         honest.stderr
     );
-    assert!(honest.stdout.ends_with("3 of 3 packages verified\nScan passed.\n"), "{}", honest.stdout);
+    assert!(honest.stdout.ends_with("3 of 3 packages verified.\nRebuilt from git (3).\nScan passed.\n"), "{}", honest.stdout);
     let in_site = |name: &str| format!("{SITE}/{name}");
     for (entry, content, code, state, path) in [
         ("bin/tool*", "\x7fELF other", 1, "changed", "usr/bin/tool"),

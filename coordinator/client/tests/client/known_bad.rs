@@ -39,7 +39,7 @@ fn an_advisory_holds_for_a_release_that_nobody_rebuilt() {
         ] {
             let ran = network.ask(arguments);
             assert!(
-                ran.code == 1 && ran.first().contains("compromised") && ran.stdout.contains(SHOWN),
+                ran.code == 1 && ran.first_entry().contains("compromised") && ran.stdout.contains(SHOWN),
                 "{arguments:?}: {}{}",
                 ran.stdout,
                 ran.stderr
@@ -143,7 +143,7 @@ fn a_hijacked_release_is_explained_by_what_is_new_and_held_during_its_grace_time
     }
     lock(&network, &releases);
     let table = network.ask(&["audit"]).stdout;
-    assert!(table.starts_with(&format!("FAIL     pkg:pypi/evil@1.0  suspect (high): {headline}")), "{table}");
+    assert!(table.starts_with(&format!("FAIL  evil 1.0  (pypi, uv.lock:2)\n      Suspect (high): {headline}")), "{table}");
 
     // A grace time that has not ended yet, and rules that let every unknown file pass.
     add_to_policy(&network, "[[package]]\nmatch = \"pkg:*\"\ngrace_minutes = 50000000\n[gate]\nunknown = \"warn\"\nwait_days = 0\n");

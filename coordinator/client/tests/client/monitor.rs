@@ -282,7 +282,7 @@ fn the_time_of_a_verdict_must_fit_the_log() {
     for (as_of, said) in [
         (Some(SIGNED_AT), ""),
         (Some(SIGNED_AT - 600), ""),
-        (Some(SIGNED_AT - 86_400), "but considers an entry signed at 2026-01-15T00:00:00Z"),
+        (Some(SIGNED_AT - 86_400), "but considers an entry signed at 2026-01-15 00:00 UTC"),
         (Some(now + 86_400), "which is in the future by this machine's clock"),
         (None, "the results before it give"),
     ] {

@@ -253,7 +253,7 @@ fn a_folder_is_searched_at_any_depth_as_git_sees_it() {
     let (world, bad) = (world(), "bad==1.0.0");
     write(&world, &[("p/.gitignore", "build/\n"), ("p/build/requirements.txt", bad), ("p/node_modules/a/requirements.txt", bad)]);
     write(&world, &[("p/requirements.txt", "good==1.0.0"), ("p/requirements-dev.txt", "-r requirements.txt")]);
-    assert_eq!(audit(&world, &["p"]).stdout.lines().nth_back(1), Some("1 of 1 package verified"));
+    assert_eq!(audit(&world, &["p"]).stdout.lines().nth_back(1), Some("1 of 1 package verified."));
     write(&world, &[("p/.ci/my app #1/requirements/test.txt", "\n\nbad==1.0.0")]);
     assert!(audit(&world, &["p"]).first().ends_with("(p/.ci/my app #1/requirements/test.txt:3)"));
     let sarif = audit(&world, &["p", "--format", "sarif"]).json();
@@ -333,9 +333,9 @@ fn the_registry_says_how_old_a_package_is_where_the_lock_does_not() {
     let mut command = world.command(&["audit", "--policy", "policy.toml", "--pack", "all.pack", "--min-age", "14d"]);
     let command = command.env("npm_config_registry", registry).env("PATH", std::env::var_os("PATH").expect("set"));
     let said = Ran::from(command.output().expect("runs")).stdout;
-    let ends = |name: &str, end: &str| said.lines().any(|line| line.contains(name) && line.contains(end));
-    assert!(ends("WARN     pkg:npm/old", "; published 2020-01-01") && ends("npm/young", "too young, published 2099"), "{said}");
-    assert!(ends("FAIL     pkg:npm/gone", "nobody knows when"), "{said}");
+    let ends = |name: &str, end: &str| said.split("\n\n").any(|entry| entry.starts_with(name) && entry.contains(end));
+    assert!(ends("WARN  old 1.0.0", "; published 2020-01-01") && ends("FAIL  young 1.0.0", "too young, published 2099"), "{said}");
+    assert!(ends("FAIL  gone 1.0.0", "nobody knows when"), "{said}");
 }
 
 #[test]

@@ -126,7 +126,7 @@ const AFFECTED: &[Question] = &[
     (&["--since", "2026-01-15", "--until", "2026-01-15"], 1, NEWER),
     (&["--since", "7d"], 0, "no affected artifact"),
     (&["--since", "yesterday"], 2, "not a time"),
-    (&["--since", "2999-01-01"], 2, "`--since` is in the future: 2999-01-01T00:00:00Z"),
+    (&["--since", "2999-01-01"], 2, "`--since` is in the future: 2999-01-01 00:00 UTC"),
     (&["--published-since", "2999-01-01"], 2, "`--published-since` is in the future"),
     (&["--since", "2026-01-16", "--until", "2026-01-15"], 2, "`--since` is later than `--until`"),
 ];

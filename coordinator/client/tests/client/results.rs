@@ -24,11 +24,11 @@ fn results_from_files_count_under_the_users_policy() {
     feed_file(&world, "two", &world.items[..2]);
     feed_file(&world, "third", &world.items[2..]);
     let ran = audit(&world, &["two"], "policy.toml");
-    assert!(ran.code == 3 && ran.stdout.contains("waiting (pending): 2 matched"), "{}{}", ran.stdout, ran.stderr);
+    assert!(ran.code == 3 && ran.stdout.contains("Waiting (pending): 2 matched"), "{}{}", ran.stdout, ran.stderr);
     let ran = audit(&world, &["two", "third"], "policy.toml");
     assert_eq!(
         (ran.code, ran.stdout.as_str(), ran.stderr.as_str()),
-        (0, "passed   rebuilt from git (1)\n1 of 1 package verified\nScan passed.\n", "")
+        (0, "1 of 1 package verified.\nRebuilt from git (1).\nScan passed.\n", "")
     );
     // A log would have to prove the verdict.
     let ran = audit(&world, &["two", "third"], "logged.toml");
@@ -40,7 +40,7 @@ fn results_from_files_count_under_the_users_policy() {
     feed_file(&world, "others", &others);
     let ran = audit(&world, &["others"], "policy.toml");
     assert!(
-        ran.code == 1 && ran.stdout.starts_with("FAIL     pkg:pypi/click@8.1.8  suspect (critical): 3 of 5"),
+        ran.code == 1 && ran.stdout.starts_with("FAIL  click 8.1.8  (pypi, requirements.txt:1)\n      Suspect (critical): 3 of 5"),
         "{}{}",
         ran.stdout,
         ran.stderr
@@ -56,7 +56,7 @@ fn results_of_strangers_and_forged_ones_do_not_count() {
     let forged = FeedItem { certificate: first.certificate.clone(), ..third.clone() };
     feed_file(&world, "results", &[first.clone(), second.clone(), foreign, forged]);
     let ran = audit(&world, &["results"], "policy.toml");
-    assert!(ran.code == 3 && ran.stdout.contains("waiting (pending): 2 matched"), "{}{}", ran.stdout, ran.stderr);
+    assert!(ran.code == 3 && ran.stdout.contains("Waiting (pending): 2 matched"), "{}{}", ran.stdout, ran.stderr);
     let stranger = format!("your policy has no operator {}", stranger.operator());
     assert!(ran.stderr.contains(&stranger) && ran.stderr.contains("do not count: 1 bad-signature"), "{}", ran.stderr);
 }

@@ -60,7 +60,7 @@ fn without_a_change_no_server_is_asked() {
     let closed = std::net::TcpListener::bind("127.0.0.1:0").expect("a port").local_addr().expect("an address");
     let ran =
         ran(&mut audit(&world, "shop", &["--server", &format!("http://{closed}"), "--since", "HEAD", "--report", "json=../out.json"]));
-    assert_eq!((ran.code, ran.first()), (0, "no package was added or changed since HEAD; 2 left out"), "{}", ran.stderr);
+    assert_eq!((ran.code, ran.first()), (0, "no package was added or changed since HEAD; 2 left out."), "{}", ran.stderr);
     assert!(std::fs::read_to_string(world.path("out.json")).expect("a report").contains("\"leftOut\":2"));
 }
 

@@ -211,3 +211,16 @@ fn the_advice_about_an_advisory_for_an_unknown_file_applies_the_advisory_and_nam
     let ran = world.run(&["verify", &digest, "--policy", &policy, "--server", &crate::web::serve(world.routes())]);
     assert!(ran.code == 1 && ran.stdout.contains("quorate scan --verdicts-only") && !ran.stdout.contains("unpublished"), "{}", ran.stdout);
 }
+
+#[test]
+fn the_manual_states_the_default_threshold_of_publishers() {
+    let threshold = World::new().run(&["trust", "--format", "json"]).json()["threshold"].to_string();
+    assert_eq!(threshold, quorate_tests::example::documented_default("`[trust]` in quorate.toml", "threshold"));
+}
+
+#[test]
+fn a_package_without_a_verdict_is_shown_as_held_beside_one_that_passes() {
+    let world = reproduced();
+    let ran = world.ask(world.routes(), &["verify", "pkg:pypi/click@8.1.8", "pkg:pypi/unheard@1.0"]);
+    assert!(ran.code == 3 && ran.stdout.contains("\nHOLD  There is no verdict on pkg:pypi/unheard@1.0. "), "{}", ran.stdout);
+}

@@ -1,16 +1,17 @@
 //! `quorate incident vouch` against a real coordinator: one review, and the releases that come after it.
 
 use quorate_proto::account::{Conclusion, Effect};
+use quorate_proto::declaration::Declaration;
 use quorate_proto::track_record::{Departure, DepartureKind, Weight};
-use quorate_proto::{ArtifactId, Digest, SecretKey};
+use quorate_proto::{ArtifactId, Digest, SecretKey, Timestamp};
 use quorate_tests::accounts::{account, departing, no_source, policy_v5};
-use quorate_tests::{Member, artifact, different, identical};
+use quorate_tests::{Member, SIGNED_AT, artifact, different, identical};
 
 use crate::advise::key_file;
 use crate::consumers::{YOUNG, refusal, registry, wheel};
 use crate::gate::Gate;
 use crate::network::Network;
-use crate::world::{ORIGIN, Ran};
+use crate::world::{ORIGIN, Ran, World, sign};
 
 /// A coordinator whose reviewer is limited to `click`. The user's policy names the log, and has the reviewer's key at its usual place.
 fn network() -> Network {
@@ -62,7 +63,7 @@ fn one_short_command_clears_later_releases_until_it_is_withdrawn() {
 
     let later = publish(&mut network, ("click", "1.2"), "click/extra.py", Conclusion::LikePredecessor, "explained");
     publish(&mut network, ("click", "1.3"), "click/payload.py", Conclusion::UnexplainedCode, "suspect");
-    says(&network.ask(&["verify", "click==1.2"]), 0, "found only what vouch click@1.1 clears");
+    says(&network.ask(&["verify", "click==1.2"]), 0, "found only what the approval click@1.1 covers");
     says(&network.ask(&["vouch", "click==1.2"]), 0, "nothing to clear");
     network.world.file("requirements.txt", b"click==1.2\n");
     says(&network.ask(&["bundle", "click==1.2", "-o", "later.quorate"]), 0, "later.quorate");
@@ -139,8 +140,38 @@ fn the_command_that_explain_prints_clears_a_notable_and_a_downgraded_file() {
         says(&network.ask(&["explain", &digest]), 3, &format!("quorate incident vouch {digest}\n"));
         says(&network.ask(&["vouch", &digest, "--yes"]), 0, "whole file");
         network.until(&["verify", &digest], |ran| ran.code == 0 && ran.stdout.contains(cleared));
+        says(&network.ask(&["verify", &digest]), 0, &format!("  approval     click@{version}\n"));
     }
     says(&network.ask(&["monitor", "--once"]), 0, "verdicts");
+}
+
+#[test]
+fn the_outlook_says_that_it_may_change_while_the_logged_verdict_has_an_approved_risk_signal() {
+    let mut world = World::new();
+    let (file, reviewer) = (world.artifact.clone(), SecretKey::from_seed(&[60; 32]));
+    let signal = Departure::new(Weight::Notable, DepartureKind::StartupFile).about("a/b.pth");
+    let found = departing(account(Conclusion::NoObjection, &[]), vec![signal]);
+    world.items = world.members.iter_mut().map(|one| one.accounts(&file, identical(&file), found.clone())).collect();
+    let person = format!("[[person]]\nname = \"reviewer\"\nkey = \"{}\"\nmay = [\"vouch\"]\n", reviewer.signer_id());
+    let policy = world.policy_with_log().replace("version = 1", "version = 5") + &person;
+    world.file("logged.toml", policy.as_bytes());
+    let outdated = sign(&world.verdict(&policy));
+    world.declarations.push(approval(&reviewer, &file));
+
+    for (logged, may_change) in [(outdated, true), (sign(&world.verdict(&policy)), false)] {
+        let ran = world.ask_logged(world.routes_saying(&logged), &["incident", "vouch", "pkg:pypi/click@8.1.8"]);
+        says(&ran, 0, "nothing to clear");
+        assert_eq!(ran.stderr.contains("has not logged a current verdict yet"), may_change, "{}{}", ran.stdout, ran.stderr);
+    }
+}
+
+/// Signs an approval of a whole file.
+fn approval(key: &SecretKey, file: &ArtifactId) -> Vec<u8> {
+    let predicate = serde_json::json!({
+        "signer": key.signer_id(), "signedAt": Timestamp::from_unix_seconds(SIGNED_AT), "id": "R-1", "reason": "reviewed",
+        "package": file.slot.package.without_version(), "digest": file.digest,
+    });
+    Declaration::PackageVouch(serde_json::from_value(predicate).expect("an approval")).sign(key).expect("signed").bytes().to_vec()
 }
 
 #[test]

@@ -214,6 +214,11 @@ impl Ran {
         self.stdout.lines().next().unwrap_or_default()
     }
 
+    /// The first entry of the answer, which ends at an empty line.
+    pub(crate) fn first_entry(&self) -> &str {
+        self.stdout.split("\n\n").next().unwrap_or_default()
+    }
+
     /// The state and the votes of the first verdict in the answer, on one line.
     pub(crate) fn standing(&self) -> String {
         let labelled = |label| self.stdout.lines().find_map(|line| line.strip_prefix(label)).unwrap_or_default().trim();

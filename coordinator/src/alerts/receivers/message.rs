@@ -4,7 +4,7 @@
 //! from being read as formatting, as a link or as a call to everybody in the room.
 
 use quorate_proto::is_hidden;
-use quorate_report::advice::{self, ADVISORY_SEARCH, Decision, Step, suspected_backdoor};
+use quorate_report::advice::{self, Decision, Search, Step, suspected_backdoor};
 use quorate_tally::{Flag, State, Verdict};
 use serde_json::json;
 
@@ -89,7 +89,7 @@ fn of_advisory(bulletin: &Bulletin) -> Vec<Part> {
 
 fn of_new_advisory(bulletin: &Bulletin) -> Vec<Vec<Part>> {
     let subject = bulletin.subject();
-    let steps = suspected_backdoor(ADVISORY_SEARCH.to_owned());
+    let steps = suspected_backdoor(Search::Advisories);
     let first = vec![Ours(format!("{}: ", Decision::Fail.word())), Theirs(subject), Ours(" is compromised (critical alarm)".to_owned())];
     [first, of_advisory(bulletin)].into_iter().chain(what_to_do(steps)).collect()
 }

@@ -2,7 +2,7 @@
 
 use maud::{Markup, html};
 use quorate_proto::Timestamp;
-use quorate_report::advice::{ADVISORY_SEARCH, Step};
+use quorate_report::advice::Step;
 use quorate_tally::Verdict;
 
 use super::words;
@@ -17,7 +17,7 @@ pub(super) fn render(steps: &[Step]) -> Markup {
                     (step.text)
                     @if let Some(command) = &step.command { pre tabindex="0" { code { (words::plain(command, 2_000)) } } }
                 } } }
-                @if steps.iter().filter_map(|step| step.command.as_deref()).any(needs_policy) {
+                @if steps.iter().any(|step| step.needs_policy) {
                     p class="quiet" { "Commands that ask the network " a href="#policy" { "need a policy" } "." }
                 }
             }
@@ -31,10 +31,6 @@ pub(super) fn policy_setup() -> Markup {
         p id="policy" { "If you have no policy yet, adopt that of this network. Replace " code { "URL" } " with this site's URL:" }
         pre tabindex="0" { code { "export QUORATE_SERVER=URL\nquorate trust init" } }
     }
-}
-
-fn needs_policy(command: &str) -> bool {
-    command == ADVISORY_SEARCH || command.starts_with("quorate incident ") || command.starts_with("quorate export ")
 }
 
 /// Says how long a risk signal holds the file. `cooldown_end` comes from [`Verdict::cooldown_end`].

@@ -1,7 +1,7 @@
 //! Renders the advisories in force about a package or a file, whether or not anybody has rebuilt it.
 
 use maud::{Markup, html};
-use quorate_report::advice::{ADVISORY_SEARCH, Decision, suspected_backdoor};
+use quorate_report::advice::{Decision, Search, suspected_backdoor};
 use quorate_tally::{Policy, State};
 
 use super::layout::{advisory_path, decision_badge, state_name};
@@ -94,7 +94,7 @@ impl Advised {
             section class="lead" { h1 class="break" { (words::plain(subject, 200)) } }
             (self.render())
             p { "No operator has rebuilt it, but an advisory applies without a rebuild." }
-            (advice::render(&suspected_backdoor(ADVISORY_SEARCH.to_owned())))
+            (advice::render(&suspected_backdoor(Search::Advisories)))
             (advice::policy_setup())
         }
     }

@@ -6,8 +6,8 @@ use std::fmt::Write as _;
 use quorate_proto::Timestamp;
 use quorate_proto::account::{Account, Conclusion};
 use quorate_proto::track_record::Weight;
-use quorate_report::Status;
 use quorate_report::text::sentence;
+use quorate_report::{Status, weight_in_words};
 use quorate_tally::Disposition;
 use quorate_tally::conclusion::Details;
 use quorate_tally::passage::{Clause, FileAge, FileCase, Tolerance, decide_passage};
@@ -26,7 +26,7 @@ const MEMBERS_NAMED_MAX: usize = 3;
 /// One result as a line of text.
 pub(super) fn line(row: &Value, now: Timestamp) -> String {
     let seconds = row["wallSeconds"].as_f64().unwrap_or_default();
-    let weight = weight(row).map(|weight| format!(", {}", weight.name())).unwrap_or_default();
+    let weight = weight(row).map(|weight| format!(", {}", weight_in_words(weight))).unwrap_or_default();
     let expected = row["expected"].as_str().map(|expected| format!(", expected {expected}")).unwrap_or_default();
     clean(&format!("{:<12} {seconds:>6.1} s  {}  ({}{weight}{expected})", status(row, now), artifact(row), column(row)))
 }
@@ -54,7 +54,7 @@ pub(super) fn table(rows: &[Value], now: Timestamp) -> String {
         let _ = writeln!(text, "not as expected: {}", line(row, now));
     }
     for (row, headline) in rows.iter().filter_map(|row| Some((row, headline(row)?))) {
-        let weight = weight(row).map(|weight| format!(" ({})", weight.name())).unwrap_or_default();
+        let weight = weight(row).map(|weight| format!(" ({})", weight_in_words(weight))).unwrap_or_default();
         let _ = writeln!(text, "{}{weight}: {}: {}", status(row, now), artifact(row), sentence(&headline));
     }
     for (cause, rows) in causes(rows) {
@@ -250,7 +250,7 @@ mod tests {
         assert_eq!(rows.iter().map(|row| status(row, now)).collect::<Vec<_>>(), expected);
         let text = table(&rows, now);
         assert!(text.trim_start().starts_with("verified not verified      waiting      suspect"), "{text}");
-        assert!(text.contains("\nwaiting (notable): demo.tgz: 1.0.0 is new\\nverified: all\n"), "{text}");
+        assert!(text.contains("\nwaiting (risk signal): demo.tgz: 1.0.0 is new\\nverified: all\n"), "{text}");
         let counted = &counts(&rows, now)["ecosystems"]["npm"];
         assert_eq!(counted["statuses"], json!({ "verified": 2, "not-verified": 2, "waiting": 2, "suspect": 1 }));
         assert_eq!(counted["departures"], json!({ "notable": 2, "downgraded": 1 }));

@@ -49,7 +49,7 @@ impl Machine {
         }
         let (heard_at, longest) = self.saved.heard_at.zip(self.settings.silence_max)?;
         let advice = "check its address, or raise `watch.silence_seconds` if the registry is that quiet";
-        let words = format!("the feed has announced nothing since {heard_at}; {advice}");
+        let words = format!("the feed has announced nothing since {}; {advice}", heard_at.to_minute());
         (heard_at.plus(longest) < now).then(|| Problem::new(Kind::Untrusted, words))
     }
 }

@@ -134,7 +134,10 @@ fn a_year_of_certificates_is_prepared_at_once_and_the_node_signs_with_the_presen
     let made: Value = serde_json::from_slice(&renew(&["--days", "365", "--format", "json"]).stdout).unwrap();
     assert_eq!(fs::read_to_string(node.path("node.cert")).unwrap().matches("payloadType").count(), 13);
     let found = diagnosis("certificate", program().args(["doctor", "--config", text(&config)]));
-    assert_eq!(found["found"], format!("ends at {}", made["notAfter"].as_str().unwrap()));
+    assert_eq!(
+        found["found"],
+        format!("ends at {}", made["notAfter"].as_str().unwrap().parse::<quorate_proto::Timestamp>().unwrap().to_minute())
+    );
     let shortened = renew(&[]);
     assert!(String::from_utf8_lossy(&shortened.stderr).contains("pass --days to replace them"), "{shortened:?}");
     assert_eq!(renew(&["--days", "367"]).status.code(), Some(2));

@@ -31,13 +31,13 @@ pub enum ReadError {
     #[error("`{FILE_NAME}` cannot be read: {0}")]
     NewerFormat(FormatError),
     /// The file is dated further ahead than clocks may differ.
-    #[error("`{FILE_NAME}` is dated {signed_at}, which is in the future")]
+    #[error("`{FILE_NAME}` is dated {}, which is in the future", signed_at.to_minute())]
     Future {
         /// The time in the file.
         signed_at: Timestamp,
     },
     /// The reader has already seen a newer file of this publisher.
-    #[error("`{FILE_NAME}` is dated {signed_at}, which is older than the file of {seen} that was already seen")]
+    #[error("`{FILE_NAME}` is dated {}, which is older than the file of {} that was already seen", signed_at.to_minute(), seen.to_minute())]
     Older {
         /// The time in the file.
         signed_at: Timestamp,

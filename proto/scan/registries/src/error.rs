@@ -23,7 +23,7 @@ pub enum RegistryError {
         status: u16,
     },
     /// The host asked for a pause, which is not over, or an interactive command has stopped asking a host that keeps failing.
-    #[error("{url} was not requested: its host has refused or failed other requests, and is not asked again before {until}")]
+    #[error("{url} was not requested: its host has refused or failed other requests, and is not asked again before {}", until.to_next_minute())]
     Paused {
         /// The address.
         url: Box<Url>,

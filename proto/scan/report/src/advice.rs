@@ -1,7 +1,7 @@
 //! Names the decision about a release, and says what to do about it. Every screen, page and alert takes these words from here.
 
 use quorate_proto::action::ActionName;
-use quorate_proto::{ArtifactSlot, PackageType, Purl};
+use quorate_proto::{ArtifactSlot, Digest, PackageType, Purl};
 use quorate_tally::passage::Permission;
 use quorate_tally::{Disposition, Flag, Proposal, Severity, State, Verdict};
 
@@ -11,8 +11,6 @@ use crate::text::Tone;
 pub const DO_NOT_INSTALL: &str = "Do not install it.";
 /// Introduces the command that finds a release in the user's projects.
 pub const CHECK_AFFECTED: &str = "Check whether you are affected:";
-/// Finds what an advisory covers in the user's projects. A search for one release would miss the others that the advisory names.
-pub const ADVISORY_SEARCH: &str = "quorate scan --verdicts-only";
 /// The step for users who have already installed a release that fails.
 pub const ROTATE_CREDENTIALS: &str = "If it was installed, rotate the credentials that those machines could reach.";
 /// The step that protects other users of a release that fails.
@@ -46,6 +44,44 @@ pub struct Step {
     pub text: String,
     /// The command that does it. A publisher may have chosen some of its words.
     pub command: Option<String>,
+    /// Whether the command asks a network, which a fresh installation cannot do until it has a policy.
+    pub needs_policy: bool,
+}
+
+/// How users find a suspected backdoor in their projects.
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub enum Search<'a> {
+    /// By all advisories, because a search for one release would miss the others that its advisory names.
+    Advisories,
+    /// By the release's name and version.
+    Release(&'a Purl),
+    /// By the digest of one file.
+    File(Digest),
+}
+
+impl<'a> Search<'a> {
+    /// Chooses the search for a file that fails in this state.
+    pub fn for_file(state: State, package: &'a Purl, digest: Option<Digest>) -> Self {
+        match digest {
+            _ if state == State::Compromised => Self::Advisories,
+            // A search by name ignores registries, and the public release of the same name may be honest.
+            Some(digest) if package.qualifier("repository_url").is_some() => Self::File(digest),
+            _ => Self::Release(package),
+        }
+    }
+
+    fn step(self) -> Step {
+        match self {
+            // `--allow-unknown` would pass a package whose digest is unknown, although an advisory may name that digest.
+            Self::Advisories => Step::ask(
+                "Check whether you are affected. A package that an advisory names fails, and one that nobody has rebuilt is only held:",
+                "quorate scan --verdicts-only".to_owned(),
+            ),
+            Self::Release(package) => Step::run(CHECK_AFFECTED, search_command(&package.to_string())),
+            Self::File(digest) => Step::run(CHECK_AFFECTED, search_command(&digest.to_string())),
+        }
+    }
 }
 
 impl Decision {
@@ -120,11 +156,15 @@ impl From<Permission> for Decision {
 
 impl Step {
     fn say(text: &str) -> Self {
-        Self { text: text.to_owned(), command: None }
+        Self { text: text.to_owned(), command: None, needs_policy: false }
     }
 
     fn run(text: &str, command: String) -> Self {
-        Self { text: text.to_owned(), command: Some(command) }
+        Self { command: Some(command), ..Self::say(text) }
+    }
+
+    fn ask(text: &str, command: String) -> Self {
+        Self { needs_policy: true, ..Self::run(text, command) }
     }
 
     /// Returns the text and the command on one line.
@@ -133,9 +173,9 @@ impl Step {
     }
 }
 
-/// Returns the steps for a suspected backdoor. `command` finds the release in the user's projects.
-pub fn suspected_backdoor(command: String) -> Vec<Step> {
-    vec![Step::say(DO_NOT_INSTALL), Step::run(CHECK_AFFECTED, command), Step::say(ROTATE_CREDENTIALS), Step::say(REPORT_TO_REGISTRY)]
+/// Returns the steps for a suspected backdoor.
+pub fn suspected_backdoor(search: Search<'_>) -> Vec<Step> {
+    vec![Step::say(DO_NOT_INSTALL), search.step(), Step::say(ROTATE_CREDENTIALS), Step::say(REPORT_TO_REGISTRY)]
 }
 
 /// Returns the command that finds a package URL or a digest in the user's projects. It needs neither a policy nor a network.
@@ -168,26 +208,24 @@ pub fn steps_since(verdict: &Verdict, is_held: bool, proposal: Option<&Proposal>
         if steps.is_empty() {
             steps.push(read_changes(&verdict.artifact.slot, base));
         }
-        steps.push(Step::run(&format!("{}:", proposal.instruction()), proposal.command(&verdict.artifact)));
+        steps.push(Step::ask(&format!("{}:", proposal.instruction()), proposal.command(&verdict.artifact)));
     }
     steps
 }
 
 fn for_failure(verdict: &Verdict) -> Vec<Step> {
     let digest = verdict.artifact.digest;
-    let package = &verdict.artifact.slot.package;
-    // The search ignores registries, and the public release of the same name may be honest.
-    let subject = if package.qualifier("repository_url").is_some() { digest.to_string() } else { package.to_string() };
-    let search = if verdict.state == State::Compromised { ADVISORY_SEARCH.to_owned() } else { search_command(&subject) };
-    let mut steps = suspected_backdoor(search);
+    let mut steps = suspected_backdoor(Search::for_file(verdict.state, &verdict.artifact.slot.package, Some(digest)));
     if verdict.severity == Some(Severity::Low) {
         steps.insert(1, Step::say("Read the differences first, because a difference in data alone often comes from the build."));
     }
-    steps.push(Step::run("Find the packages that were built with it:", format!("quorate incident affected --digest {digest}")));
+    steps.push(Step::ask("Find the packages that were built with it:", format!("quorate incident affected --digest {digest}")));
     if verdict.state == State::Suspect {
-        steps.push(Step::run("Keep the evidence for your report:", format!("quorate export bundle {digest} -o suspect.quorate")));
+        // A release can have several files, and each needs its own bundle.
+        let export = format!("quorate export bundle {digest} -o suspect-{:.12}.quorate", digest.to_hex());
+        steps.push(Step::ask("Keep the evidence for your report:", export));
         let advisory = format!("quorate incident declare advisory --digest {digest} --id ID --reason TEXT --key FILE");
-        steps.push(Step::run("If you are a trusted signer, warn others with an advisory:", advisory));
+        steps.push(Step::ask("If you are a trusted signer, warn others with an advisory:", advisory));
     }
     steps
 }
@@ -279,5 +317,5 @@ pub fn for_shell(word: &str) -> String {
 /// Returns a short ID for a set of findings, each given as the command that accepts it. `--accept-all` accepts only what has been reviewed.
 pub fn findings_id(commands: impl Iterator<Item = String>) -> String {
     let commands: Vec<_> = commands.collect::<std::collections::BTreeSet<_>>().into_iter().collect();
-    quorate_proto::Digest::of(commands.join("\n").as_bytes()).to_hex()[..32].to_owned()
+    Digest::of(commands.join("\n").as_bytes()).to_hex()[..32].to_owned()
 }

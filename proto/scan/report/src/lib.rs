@@ -55,7 +55,7 @@ pub use shortcuts::FileVerdict;
 #[doc(hidden)]
 pub use state::RowState;
 #[doc(hidden)]
-pub use status::Status;
+pub use status::{Status, weight_in_words};
 #[doc(hidden)]
 pub use substitute::Substitute;
 #[doc(hidden)]

@@ -1,23 +1,21 @@
 //! The report of an audit, for people and for other programs.
 
-mod listed;
 mod markdown;
 mod sarif;
 mod scan;
 mod tables;
+mod terminal;
 
 use std::cmp::Ordering;
-use std::collections::{BTreeMap, BTreeSet};
-use std::fmt::Write as _;
+use std::collections::BTreeMap;
 
 use quorate_lockfile::Target;
 use quorate_proto::{Digest, Timestamp};
-use quorate_tally::State;
 use quorate_tally::passage::{FileAge, Permission, Tolerance};
 use quorate_tally::policy::GateRules;
 use serde::Serialize;
 
-use crate::advice::{Decision, ROTATE_CREDENTIALS};
+use crate::advice::Decision;
 use crate::assessment::{Assessment, OsvCheck};
 use crate::image::ImageSummary;
 use crate::network::NetworkCheck;
@@ -25,13 +23,10 @@ use crate::publishers::TrustCheck;
 use crate::row::{Outcome, Row};
 use crate::state::RowState;
 use crate::status::Status;
-use crate::text::{Paint, Tone, count, json_line, plain, sentence};
+use crate::text::{Paint, count, json_line, plain};
 
 /// Version of the JSON output.
 pub(crate) const SCHEMA_VERSION: u32 = 1;
-
-/// Files that people see by name. Of more, they see the number.
-const FILES_SHOWN_MAX: usize = 4;
 
 /// Packages of one state that people see by name. The others are counted.
 const SHOWN_MAX: usize = 20;
@@ -277,7 +272,7 @@ impl Report {
         match format {
             Format::Human if is_scan => self.scan_for_terminal(paint),
             Format::Human if self.checked.is_some() => self.search_for_terminal(paint),
-            Format::Human => self.human(paint),
+            Format::Human => self.verdicts_for_terminal(paint),
             Format::Json if is_scan => json_line(&Json { report: self, packages: &self.scanned(), images: &[] }),
             Format::Json => json_line(&Json { report: self, packages: &self.packages, images: &self.images }),
             Format::Markdown if is_scan => self.scan_as_markdown(),
@@ -327,6 +322,20 @@ impl Report {
         format!("{} of {} verified{rest}", number_of(Status::Verified), count(judged.len(), "package"))
     }
 
+    /// Says what was searched and found. `found` counts the rows by their state, as in `1 listed, 2 unclear`.
+    fn search_counts(&self, Checked { files, packages, listed }: Checked, found: &str) -> String {
+        let doubts: Vec<_> = self.packages.iter().filter(|row| row.is(RowState::Unclear) || row.is(RowState::NotRead)).collect();
+        let result = match doubts.as_slice() {
+            _ if self.totals.contains_key(RowState::Listed.name()) => found.to_owned(),
+            [] if found.is_empty() => "none is listed".to_owned(),
+            [] => format!("none is listed, but {found}"),
+            _ if doubts.iter().all(|row| row.outcome == Outcome::Ignored) => format!("{found}, accepted by the baseline"),
+            _ => format!("{found}, so a listed package cannot be ruled out"),
+        };
+        let places = count(files, if self.images.is_empty() { "file" } else { "image" });
+        format!("Searched {} in {places} for {}: {result}", count(packages, "package"), count(listed, "release"))
+    }
+
     /// Counts the rows that judge no package and need attention: `1 not-read`, `2 changed files`.
     fn other_findings(&self) -> impl Iterator<Item = String> {
         let mut numbers: BTreeMap<(bool, &str), usize> = BTreeMap::new();
@@ -336,28 +345,6 @@ impl Report {
         numbers
             .into_iter()
             .map(|((is_file, state), number)| if is_file { count(number, &format!("{state} file")) } else { format!("{number} {state}") })
-    }
-
-    /// The line `read     uv.lock, web/package-lock.json`. Empty for a single file.
-    fn files(&self) -> String {
-        let files: BTreeSet<_> = self.packages.iter().filter(|row| !row.is(RowState::NotRead)).map(|row| plain(&row.file)).collect();
-        match files.len() {
-            _ if !self.images.is_empty() => self.images.iter().map(ImageSummary::human).collect(),
-            number if number < 2 || self.checked.is_some() => String::new(),
-            ..=FILES_SHOWN_MAX => format!("read     {}\n", Vec::from_iter(files).join(", ")),
-            number => format!("read     {number} files; `--format csv` names that of each package\n"),
-        }
-    }
-
-    /// The line `passed   rebuilt from git (210), signed source archive (2)`, about the verified packages. Empty without any.
-    fn sources(&self) -> String {
-        let mut kinds: BTreeMap<String, usize> = BTreeMap::new();
-        for row in self.packages.iter().filter(|row| row.status() == Some(Status::Verified) && !row.details.sources.is_empty()) {
-            let vouched = if row.is(RowState::Verdict(State::Explained)) { " with a vouched difference" } else { "" };
-            *kinds.entry(row.details.source() + vouched).or_default() += 1;
-        }
-        let kinds: Vec<_> = kinds.iter().map(|(kind, number)| format!("{kind} ({number})")).collect();
-        if kinds.is_empty() { String::new() } else { format!("passed   rebuilt from {}\n", kinds.join(", ")) }
     }
 
     /// The packages that the target leaves out, or of which it leaves out pinned files.
@@ -379,73 +366,6 @@ impl Report {
         let numbers = [(whole.len(), "package"), (files, "other pinned file")].into_iter().filter(|(number, _)| *number > 0);
         let numbers: Vec<_> = numbers.map(|(number, noun)| count(number, noun)).collect();
         Some((numbers.join(" and "), self.target.as_deref().filter(|_| !numbers.is_empty())?))
-    }
-
-    fn human(&self, paint: Paint) -> String {
-        let mut text = String::new();
-        let width = self
-            .troubles()
-            .filter(|row| !row.is(RowState::NotRead))
-            .take(SHOWN_MAX)
-            .map(|row| row.package.chars().count())
-            .max()
-            .unwrap_or_default()
-            .min(48);
-        let mut shown: BTreeMap<(&str, bool), usize> = BTreeMap::new();
-        let label = |decision: Decision| paint.tone(decision.tone(), &format!("{:<7}", decision.label()));
-        let first_word = |fails| if fails { label(Decision::Hold) } else { paint.tone(Tone::Unsure, "WARN   ") };
-        for (row, &fails) in self.packages.iter().zip(&self.failing).filter(|(row, _)| row.is_trouble()) {
-            let is_held = row.is_held || row.is(RowState::NotLookedAt);
-            let only_lacks_evidence = row.outcome < Outcome::Violated && row.details.may_pass_as_unknown() && !is_held;
-            if only_lacks_evidence {
-                let shown = shown.entry((&row.state, fails)).or_default();
-                *shown += 1;
-                if *shown > SHOWN_MAX {
-                    continue;
-                }
-            }
-            if row.is(RowState::NotRead) {
-                let _ = writeln!(text, "{} {}: {}", paint.tone(Tone::Bad, "NOT READ"), plain(&row.place()), plain(&row.reason));
-                continue;
-            }
-            let word = if row.outcome == Outcome::Violated { label(Decision::Fail) } else { first_word(fails) };
-            let package = plain(&row.package);
-            let (state, place) = (row.standing(), paint.tone(Tone::Faint, &format!("({})", plain(&row.place()))));
-            let _ = writeln!(text, "{word}  {package:<width$}  {state}: {}{} {place}", sentence(&row.reason), row.source_suffix());
-            if let Some(instead) = &row.instead {
-                let _ = writeln!(text, "         {}", sentence(&instead.advice()));
-            }
-        }
-        for ((state, fails), number) in shown.iter().filter(|(_, number)| **number > SHOWN_MAX) {
-            let _ = writeln!(text, "{}  and {} more: {state}", first_word(*fails), number - SHOWN_MAX);
-        }
-        let apart = self.apart().map(|apart| format!("skipped  {apart}\n")).unwrap_or_default();
-        if self.outcome == Outcome::Ignored && self.packages.iter().any(|row| row.outcome == Outcome::NotEnoughEvidence) {
-            text += "allowed  by --allow-unknown: the packages without enough evidence\n";
-        }
-        let is_tolerated = |row: &&Row| row.outcome == Outcome::Met && row.status() != Some(Status::Verified);
-        if let tolerated @ 1.. = self.packages.iter().filter(is_tolerated).count() {
-            let _ = writeln!(text, "allowed  by the policy or an option: {} without a verification", count(tolerated, "package"));
-        }
-        for row in self.packages.iter().filter(|row| row.is_accepted) {
-            let _ = writeln!(text, "accepted {}: {}", plain(&row.package), row.standing());
-        }
-        if self.troubles().any(|row| row.status().is_some_and(|status| status != Status::Verified)) {
-            text += "details  quorate verify --explain PACKAGE\n";
-        }
-        text + &self.files() + &self.sources() + &apart + &self.summary() + "\n" + &self.conclusion("Remove each suspect release.", paint)
-    }
-
-    /// Returns the last line for a terminal. `remedy` says what to do about a row that fails.
-    fn conclusion(&self, remedy: &str, paint: Paint) -> String {
-        let is_hostile =
-            |row: &Row| row.outcome == Outcome::Violated && (row.is(RowState::Listed) || row.status() == Some(Status::Suspect));
-        let (tone, words) = match self.exit {
-            0 => (Tone::Good, "Scan passed.".to_owned()),
-            _ if self.packages.iter().any(is_hostile) => (Tone::Head, format!("Scan failed. {remedy} {ROTATE_CREDENTIALS}")),
-            _ => (Tone::Head, "Scan failed.".to_owned()),
-        };
-        paint.tone(tone, &words) + "\n"
     }
 }
 

@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use quorate_proto::track_record::Weight;
 use serde::Serialize;
 
 /// How a package or file stands, the best first.
@@ -32,6 +33,11 @@ impl Status {
             Self::Suspect => "suspect",
         }
     }
+}
+
+/// Returns the words for people about the weight of a file's risk signals.
+pub const fn weight_in_words(weight: Weight) -> &'static str {
+    if matches!(weight, Weight::Downgraded) { "trust downgrade" } else { "risk signal" }
 }
 
 impl fmt::Display for Status {

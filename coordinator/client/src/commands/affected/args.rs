@@ -108,10 +108,10 @@ impl Args {
 fn span(kind: &str, since: Option<Moment>, until: Option<Moment>, now: Timestamp) -> anyhow::Result<Span> {
     let (since, until) = (since.map(|moment| moment.since(now)), until.map(|moment| moment.until(now)));
     if let Some(since) = since {
-        ensure!(since <= now, "`--{kind}since` is in the future: {since}, and it is {} now", now.whole_seconds());
+        ensure!(since <= now, "`--{kind}since` is in the future: {}, and it is {} now", since.to_next_minute(), now.to_minute());
     }
     if let Some((since, until)) = since.zip(until) {
-        ensure!(since <= until, "`--{kind}since` is later than `--{kind}until`: {since}, and {until}");
+        ensure!(since <= until, "`--{kind}since` is later than `--{kind}until`: {}, and {}", since.to_next_minute(), until.to_minute());
     }
     Ok(Span { since, until })
 }

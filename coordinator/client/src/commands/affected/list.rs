@@ -17,7 +17,7 @@ use crate::output::exit::Exit;
 /// The answer to a question.
 #[derive(Clone, Debug)]
 pub(crate) struct List {
-    /// The question in words, such as `tool xz-utils@5.6.0, since 2026-01-31T00:00:00Z`.
+    /// The question in words, such as `tool xz-utils@5.6.0, since 2026-01-31 00:00 UTC`.
     pub(crate) question: String,
     pub(crate) criteria: Criteria,
     /// Whether what was built with an affected artifact is affected too.

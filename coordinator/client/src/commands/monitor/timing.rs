@@ -70,10 +70,10 @@ impl SignedTimes {
     /// Explains why a verdict that considers `size` entries cannot have been computed for `as_of`. `None` if it can.
     pub(super) fn contradict(&self, as_of: Timestamp, size: u64) -> Option<String> {
         if self.now.is_some_and(|now| as_of > now.plus(CLOCK_SKEW_MAX)) {
-            return Some(format!("is dated {as_of}, which is in the future by this machine's clock"));
+            return Some(format!("is dated {}, which is in the future by this machine's clock", as_of.to_minute()));
         }
         let latest = self.latest_before(size).filter(|latest| as_of.plus(AS_OF_LAG_MAX) < *latest)?;
-        Some(format!("is dated {as_of}, but considers an entry signed at {latest}"))
+        Some(format!("is dated {}, but considers an entry signed at {}", as_of.to_minute(), latest.to_minute()))
     }
 }
 

@@ -18,7 +18,7 @@ use quorate_verify::Server;
 use serde::Serialize;
 
 use crate::input::settings;
-use crate::output::answer::Answer;
+use crate::output::answer::{Answer, say};
 use crate::output::exit::Exit;
 use crate::output::format::Format;
 use crate::output::render::line;
@@ -56,9 +56,6 @@ const NO_LOG: &str = "\
 # key = \"the line that the log's operator publishes\"
 ";
 
-/// The warning about a threshold of 1.
-pub(super) const LONE: &str = "warning: the threshold is 1, so a single operator decides every verdict: once the network has a higher one, run `quorate trust update`";
-
 /// `policy init`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
@@ -95,21 +92,28 @@ pub(crate) async fn run(args: &Args, server: Option<&str>, usual: Option<PathBuf
         Format::Human => {
             let mut text = format!("{threshold} of {} must agree\n", count(policy.size(), "member"));
             for voter in policy.voters() {
-                line(&mut text, &voter.name, &voter.operator.to_string());
+                key_lines(&mut text, "operator", &voter.name, &voter.operator.to_string());
             }
             for signer in signers(&policy) {
-                line(&mut text, "signer", &visible(&describe_signer(&signer)));
+                key_lines(&mut text, "signer", &describe_signer(&signer), text_of(&signer, "key"));
             }
             if let Some(log) = policy.log() {
-                line(&mut text, "log", &visible(&log.key));
+                key_lines(&mut text, "log", &log.origin, &log.key);
             }
             line(&mut text, "written", &written);
             text
         }
     };
-    let mut notes = vec!["compare each key with the one that its operator publishes, before you rely on this policy".to_owned()];
-    notes.extend((threshold == 1).then(|| LONE.to_owned()));
+    warn_of_lone_operator(&policy);
+    let notes = vec!["compare each key with the one that its operator publishes, before you rely on this policy".to_owned()];
     Ok(Answer { stdout, notes, exit: Exit::Met })
+}
+
+pub(super) fn warn_of_lone_operator(policy: &Policy) {
+    if policy.threshold() == 1 {
+        say("warning: the threshold is 1, so a single operator decides every verdict: once the network has a higher one, run \
+             `quorate trust update`");
+    }
 }
 
 /// Returns the policy's `[[person]]` tables.
@@ -118,11 +122,20 @@ pub(super) fn signers(policy: &Policy) -> Vec<toml::Value> {
     keys.get("person").and_then(toml::Value::as_array).cloned().unwrap_or_default()
 }
 
+/// Adds the owner of a key, and below it the key, which would not fit beside it in 80 columns.
+fn key_lines(text: &mut String, role: &str, owner: &str, key: &str) {
+    line(text, role, &visible(owner));
+    let _ = writeln!(text, "    {}", visible(key));
+}
+
+fn text_of<'a>(signer: &'a toml::Value, key: &str) -> &'a str {
+    signer.get(key).and_then(toml::Value::as_str).unwrap_or_default()
+}
+
 fn describe_signer(signer: &toml::Value) -> String {
-    let text = |key: &str| signer.get(key).and_then(toml::Value::as_str).unwrap_or_default();
     let list = |key: &str| Some(signer.get(key)?.as_array()?.iter().filter_map(toml::Value::as_str).collect::<Vec<_>>().join(", "));
     let scope = list("packages").map(|packages| format!(" for {packages}")).unwrap_or_default();
-    format!("{} {}, who may: {}{scope}", text("name"), text("key"), list("may").unwrap_or_default())
+    format!("{}, who may: {}{scope}", text_of(signer, "name"), list("may").unwrap_or_default())
 }
 
 /// The text of the coordinator's policy.

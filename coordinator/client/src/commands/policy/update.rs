@@ -13,7 +13,7 @@ use serde::Serialize;
 
 use super::{init, roots};
 use crate::input::settings;
-use crate::output::answer::Answer;
+use crate::output::answer::{Answer, say};
 use crate::output::exit::Exit;
 use crate::output::format::Format;
 use crate::output::view::json_answer;
@@ -78,10 +78,14 @@ pub(crate) async fn run(args: &Args, server: Option<&str>, path: Option<PathBuf>
         Format::Json => json_answer("policy update", exit, &UpdateView { changes: &changes, written }),
         Format::Human => shown,
     };
-    let lone = (new.threshold() == 1 && !args.sigstore.roots).then(|| init::LONE.to_owned());
+    if !args.sigstore.roots {
+        init::warn_of_lone_operator(&new);
+    }
     let has_grown = !new.enrolled().is_subset(own.enrolled()) && new.threshold() > own.threshold();
-    let for_all = (has_grown && new.joins().len() == own.joins().len()).then(|| FOR_ALL.to_owned());
-    Ok(Answer { stdout, notes: [note].into_iter().chain(lone).chain(for_all).collect(), exit })
+    if has_grown && new.joins().len() == own.joins().len() {
+        say(FOR_ALL);
+    }
+    Ok(Answer { stdout, notes: vec![note], exit })
 }
 
 async fn of_members(args: &Args, server: &Server, own: &Policy) -> anyhow::Result<Update> {

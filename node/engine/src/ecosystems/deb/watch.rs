@@ -62,7 +62,7 @@ impl Debian {
         let release = ReleaseFile::parse(&text).map_err(|reason| Problem::malformed(format!("{url}: {reason}")))?;
         let now = Timestamp::from(SystemTime::now());
         if let Some(until) = release.valid_until.filter(|until| *until < now) {
-            return Err(Problem::new(Kind::Untrusted, format!("{url} was valid until {until}")));
+            return Err(Problem::new(Kind::Untrusted, format!("{url} was valid until {}", until.to_minute())));
         }
         let date = u64::try_from(release.date.unix_seconds()).unwrap_or(0);
         let next = Position { number: date, token: Digest::of(text.as_bytes()).to_hex() };

@@ -22,7 +22,7 @@ pub enum Miss {
     #[error("no-mirror: the mirror folder for {0} has no repository: clone it there, or change the mirror rule")]
     NoMirrorFolder(String),
     /// No commit was found, but the mirror was last updated before the release, so it may just be out of date.
-    #[error("mirror-ends: the mirror of {address} ends at {at}, before the release: update the mirror and its end date")]
+    #[error("mirror-ends: the mirror of {address} ends at {}, before the release: update the mirror and its end date", at.to_minute())]
     MirrorEnds {
         /// The repository URL.
         address: String,

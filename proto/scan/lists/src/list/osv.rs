@@ -92,7 +92,11 @@ impl Record {
                         Some(named) => {
                             list.named.extend(affected.versions(&named).into_iter().map(|versions| Named { versions, ..named.clone() }));
                         }
-                        None => list.not_read(path, line, &format!("{origin} names commits, and no package: ask with `affected --commit`")),
+                        None => list.not_read(
+                            path,
+                            line,
+                            &format!("{origin} names commits, and no package: ask with `quorate incident affected --commit`"),
+                        ),
                     }
                 }
             }

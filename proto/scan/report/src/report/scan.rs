@@ -157,9 +157,7 @@ impl Scanned<'_> {
         self.row.review.as_ref()?.accept.clone().filter(|_| self.status.stops() && self.status != Decision::Fail)
     }
 
-    /// Returns the value for `--accept` of a failure. A failure may be a hijack, so its entry offers no ready command that accepts it.
     fn finding_id(self) -> Option<Prose> {
-        let command = self.row.review.as_ref()?.accept.as_ref().filter(|_| self.status == Decision::Fail)?;
-        Some(Prose::new("Finding ID: ").quoting(command.split_once(" --accept ")?.1))
+        Some(Prose::new("Finding ID: ").quoting(self.assessment.finding_id.as_ref()?))
     }
 }

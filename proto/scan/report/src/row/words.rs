@@ -5,7 +5,7 @@ use quorate_tally::State;
 
 use super::{Outcome, Row};
 use crate::state::RowState;
-use crate::status::Status;
+use crate::status::{Status, weight_in_words};
 use crate::text::plain;
 
 impl Row {
@@ -35,12 +35,12 @@ impl Row {
         }
     }
 
-    /// The status with its most telling detail: `suspect (critical)`, `waiting (notable)`, `not verified (unknown)`.
+    /// The status with its most telling detail: `suspect (critical)`, `waiting (risk signal)`, `not verified (unknown)`.
     pub(crate) fn standing(&self) -> String {
         let Some(status) = self.status() else { return self.state.clone() };
         let detail = match (self.kind(), self.details.departure) {
             (Some(RowState::Verdict(State::Suspect)), _) => self.details.severity.map(quorate_tally::Severity::name),
-            (_, Some(weight)) if self.is_held => Some(weight.name()),
+            (_, Some(weight)) if self.is_held => Some(weight_in_words(weight)),
             (Some(RowState::Verdict(State::Unverified)), _) => None,
             _ => Some(self.state.as_str()),
         };

@@ -12,6 +12,10 @@ use super::{DiffOptions, comparison_note, status_word};
 const STATUSES: [Option<FileStatus>; 5] =
     [Some(FileStatus::Unexplained), Some(FileStatus::Unchecked), Some(FileStatus::Checked), Some(FileStatus::NotCode), None];
 
+/// Keeps readers from taking `unchecked` for the decision about a file that a rebuild has already failed.
+const UNCHECKED: &str = "Only a rebuild can check an unchecked file, and this diff uses none.\n\
+    Run `quorate scan` to see whether a rebuild has failed the release.\n";
+
 /// The changes in one published file, with the user's options.
 pub(super) struct Page<'a> {
     pub(super) slot: &'a ArtifactSlot,
@@ -24,7 +28,11 @@ impl Page<'_> {
     pub(super) fn render(&self) -> String {
         let is_wanted = |file: &&ChangedFile| self.options.path.as_ref().is_none_or(|part| file.path.contains(part));
         let files: Vec<_> = self.changes.files.iter().filter(is_wanted).collect();
-        let mut text = format!("{}\n{}\n\n", self.title(), self.counts());
+        let mut text = format!("{}\n{}\n", self.title(), self.counts());
+        if self.changes.files.iter().any(|file| file.status() == Some(FileStatus::Unchecked)) {
+            text += UNCHECKED;
+        }
+        text.push('\n');
         for file in &files {
             text += &self.heading(file);
             text += &self.lines(file);

@@ -12,7 +12,7 @@ use crate::collect::findings::CheckedFile;
 use crate::collect::proof;
 use crate::decide::Decided;
 use crate::select::project::Project;
-use crate::settings::accepted;
+use crate::settings::accepted::{self, Acceptance};
 
 /// Assesses a package. `baseline` is the file that `--baseline` names.
 pub(super) fn of(decided: &Decided<'_>, project: &Project, baseline: Option<&Path>) -> Assessment {
@@ -46,6 +46,7 @@ pub(super) fn of(decided: &Decided<'_>, project: &Project, baseline: Option<&Pat
     assessment.hold_ends = decided.hold_ends().filter(|_| has_open_finding);
     assessment.newly_accepted_in = newly_accepted_in(decided, project, baseline);
     assessment.failed_host = failed_host(decided);
+    assessment.finding_id = decided.acceptance.as_ref().filter(|_| decided.decision == Decision::Fail).map(Acceptance::quoted);
 
     if has_open_finding {
         assessment.advice = next_steps::advice(decided, worst, project.standards.same_change().as_deref());

@@ -66,7 +66,12 @@ impl Acceptance {
 
     /// Returns the shell command that adds this line to `.quorate-accepted`. `program` is the command that the user ran.
     pub(crate) fn command(&self, program: &str) -> String {
-        format!("{program} --accept '{}'", self.to_string().replace('\'', r"'\''"))
+        format!("{program} --accept {}", self.quoted())
+    }
+
+    /// Returns this line as one word for a shell.
+    pub(crate) fn quoted(&self) -> String {
+        format!("'{}'", self.to_string().replace('\'', r"'\''"))
     }
 }
 
