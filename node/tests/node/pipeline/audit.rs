@@ -124,7 +124,7 @@ async fn a_person_without_any_setup_audits_a_file_and_hands_the_results_on() {
     assert_eq!(code, Some(0), "{notes}");
     let (code, table, notes) = said(&colleague(audit).output().await.unwrap());
     assert_eq!(code, Some(1), "{notes}");
-    assert!(table.starts_with("FAIL  evil 1.0  (pypi, requirements.txt:1)\n      Suspect (high): 1 of 1 operator"), "{table}");
+    assert!(table.starts_with("FAIL  evil 1.0  (pypi, requirements.txt:2)\n      Suspect (high): 1 of 1 operator"), "{table}");
     assert!(table.contains("1 of 2 packages verified; 1 suspect.\nRebuilt from git (1).\nScan failed. Remove"), "{table}");
 }
 

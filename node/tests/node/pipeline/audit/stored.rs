@@ -222,8 +222,8 @@ async fn a_vouch_in_a_pack_or_in_the_policy_clears_an_own_rebuild() {
     home.write("requirements.txt", "demo==1.4\n");
     for (options, expected, shown) in [
         (&["--policy=policy.toml"][..], 1, "suspect"),
-        (&["--policy=policy.toml", "--pack=all.pack"], 0, "vouch V-1"),
-        (&["--policy=own.toml"], 0, "vouch V-2"),
+        (&["--policy=policy.toml", "--pack=all.pack"], 0, "approval V-1"),
+        (&["--policy=own.toml"], 0, "approval V-2"),
     ] {
         let (code, report, notes) = said(&home.audit(&index, &["--dir=auditor", "--format=json"]).args(options).output().await.unwrap());
         assert!(code == Some(expected) && report.contains(shown), "{options:?}: {report}{notes}");
