@@ -116,7 +116,9 @@ impl<'a> Coverage<'a> {
         let of_members = members.iter().map(|(member, its)| (*member, its, &self.declared_in(member) | &its.declared()));
 
         let mut own = self.own.get(&family_of(manifest)).cloned().unwrap_or_default();
-        linked.values().for_each(|its| own.add(its));
+        for its in linked.values() {
+            own.add(its);
+        }
         for (member, its, declared) in of_members.chain(linked.iter().map(|(other, its)| (other.as_path(), its, its.declared()))) {
             missing.switches.extend((kind != PackageType::Npm).then(|| (member.to_owned(), its.switches())));
             let place_in = |lock: &Lock<'_>| {
