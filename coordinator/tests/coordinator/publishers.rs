@@ -88,7 +88,7 @@ async fn published_results_are_logged_once_and_a_tampered_release_raises_an_aler
     let failed = format!("quorate_publisher_failed_attempts{{operator=\"{second}\"}} ");
     await_metrics(&running, |metrics| metrics.lines().any(|line| line.strip_prefix(&failed).is_some_and(|count| count != "0"))).await;
     let log = std::fs::read_to_string(place.folder.path().join("stderr")).unwrap();
-    assert!(log.contains(&format!("older than the file of {} that was already seen", corrected.signed_at())), "{log}");
+    assert!(log.contains(&format!("older than the file of {} that was already seen", corrected.signed_at().to_minute())), "{log}");
     assert!(command(&place, &["list"]).unwrap().contains(&format!("/{second}/, newest file {}", corrected.signed_at().to_minute())));
     command(&place, &["remove", second]).unwrap();
     await_metrics(&running, |metrics| !metrics.contains(&failed)).await;

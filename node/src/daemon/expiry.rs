@@ -72,7 +72,7 @@ mod tests {
             (renewed, 47 * DAY, Some("two weeks")),
         ] {
             let said = reminder.due(end, at(now));
-            assert_eq!(said, expected.map(|span| format!("ends in less than {span}, at {end}")), "{now}");
+            assert_eq!(said, expected.map(|span| format!("ends in less than {span}, at {}", end.to_minute())), "{now}");
         }
     }
 }

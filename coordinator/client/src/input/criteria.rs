@@ -495,7 +495,7 @@ mod tests {
         let tools = ["xz-utils 5.6.0", "xz-utils@5.6.1"].map(|text| text.parse().expect("a tool"));
         let since = Some(Timestamp::from_unix_seconds(0));
         let criteria = Criteria { tool: tools.into(), finished: Span { since, until: None }, ..Criteria::default() };
-        assert_eq!(criteria.to_string(), "tool xz-utils@5.6.0 or xz-utils@5.6.1, signed since 1970-01-01T00:00:00Z");
+        assert_eq!(criteria.to_string(), "tool xz-utils@5.6.0 or xz-utils@5.6.1, signed since 1970-01-01 00:00 UTC");
     }
 
     #[test]

@@ -255,7 +255,7 @@ fn a_folder_is_searched_at_any_depth_as_git_sees_it() {
     write(&world, &[("p/requirements.txt", "good==1.0.0"), ("p/requirements-dev.txt", "-r requirements.txt")]);
     assert_eq!(audit(&world, &["p"]).stdout.lines().nth_back(1), Some("1 of 1 package verified."));
     write(&world, &[("p/.ci/my app #1/requirements/test.txt", "\n\nbad==1.0.0")]);
-    assert!(audit(&world, &["p"]).first().ends_with("(p/.ci/my app #1/requirements/test.txt:3)"));
+    assert!(audit(&world, &["p"]).first().ends_with("(pypi, p/.ci/my app #1/requirements/test.txt:3)"));
     let sarif = audit(&world, &["p", "--format", "sarif"]).json();
     let place = json!({"artifactLocation": {"uri": "p/.ci/my%20app%20%231/requirements/test.txt"}, "region": {"startLine": 3}});
     assert_eq!(sarif["runs"][0]["results"][0]["locations"][0]["physicalLocation"], place);

@@ -108,10 +108,14 @@ fn an_audit_names_the_verified_file_that_the_lock_also_pins() {
     network.world.file("both.txt", format!("{wheel_only} --hash={}\n{absent}\n", sdist.digest).as_bytes());
     network.world.file("one.txt", wheel_only.as_bytes());
     let audit = |arguments: &[&str]| network.ask(&[&["audit", "--platform=windows-x86_64", "--python=3.12"], arguments].concat());
-    let advice = "\n         fast-1.0.tar.gz is pinned too, and verified: --no-binary fast installs it\n";
+    let advice = "\n      fast-1.0.tar.gz is pinned too, and verified: --no-binary fast installs it.\n";
     let ran = audit(&["both.txt"]);
     assert!(ran.code == 3 && ran.stdout.contains(advice), "{}{}", ran.stdout, ran.stderr);
-    assert!(ran.stdout.ends_with("\n0 of 1 package verified; 1 not verified.\nScan failed.\n"), "{}", ran.stdout);
+    assert!(
+        ran.stdout.contains("\n0 of 1 package verified; 1 not verified.\nSkipped: 1 package and 1 other pinned file, "),
+        "{}",
+        ran.stdout
+    );
     let instead = json!({ "name": sdist.slot.file, "digest": sdist.digest, "option": "--no-binary fast" });
     assert_eq!(audit(&["both.txt", "--format=json"]).json()["packages"][0]["instead"], instead);
     assert!(!audit(&["one.txt"]).stdout.contains("--no-binary"));

@@ -114,10 +114,11 @@ fn label(decision: Decision, paint: Paint) -> String {
 }
 
 fn explanation(lead: &str, row: &Row) -> String {
-    format!("{lead}: {}{}.", sentence(&row.reason_with_advice()), row.source_suffix())
+    let accepted = if row.is_accepted { "accepted: " } else { "" };
+    format!("{lead}: {accepted}{}{}.", sentence(&row.reason), row.source_suffix())
 }
 
-/// Returns the reason for a row, and the command that shows its evidence if the operators have any.
+/// Returns the reason for a row, the file to install instead, and the command that shows its evidence if the operators have any.
 fn verdict_lines(row: &Row) -> Vec<String> {
     let mut standing = row.standing();
     if let Some(first) = standing.get_mut(..1) {
@@ -128,7 +129,8 @@ fn verdict_lines(row: &Row) -> Vec<String> {
     let subjects: Vec<_> =
         if row.digests.is_empty() { vec![for_shell(&row.package)] } else { row.digests.iter().map(ToString::to_string).collect() };
     let evidence = has_verdict.then(|| format!("Details: quorate verify --explain {}", visible(&subjects.join(" "))));
-    [explanation(&standing, row)].into_iter().chain(evidence).collect()
+    let instead = row.instead.as_ref().map(|file| sentence(&file.advice()) + ".");
+    [explanation(&standing, row)].into_iter().chain(instead).chain(evidence).collect()
 }
 
 /// Lays out one row. `lines` must already be escaped.
