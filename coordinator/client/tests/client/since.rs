@@ -48,7 +48,11 @@ fn only_the_changes_are_judged_from_any_folder() {
         assert_eq!((ran.code, &report["since"]), (0, &json!({"revision": "HEAD~1", "leftOut": 1})), "{folder}: {report}");
         let [row] = report["packages"].as_array().expect("rows").as_slice() else { panic!("{report}") };
         assert_eq!((&row["package"], &row["before"]), (&json!("pkg:pypi/good@1.0.0"), &json!(["0.9.0"])));
-        assert!(ran.stderr.contains("left out 1 file that cannot be read in full and did not change since HEAD~1"), "{}", ran.stderr);
+        assert!(
+            ran.stderr.contains("left out 1 file that cannot be read in full, and in which no dependency changed since HEAD~1"),
+            "{}",
+            ran.stderr
+        );
     }
     write(&world, &[("shop/package-lock.json", r#"{"lockfileVersion": 3, "packages": {"node_modules/bad": {"version": "1.0.0"}}}"#)]);
     assert_eq!(ran(&mut audit(&world, "shop", &arguments)).code, 1);

@@ -119,7 +119,7 @@ impl AuditOptions {
             let more = if unread.len() > shown.len() { ", …" } else { "" };
             let files = count(unread.len(), "file");
             notes.push(format!(
-                "left out {files} that cannot be read in full and did not change since {revision}: {}{more}",
+                "left out {files} that cannot be read in full, and in which no dependency changed since {revision}: {}{more}",
                 shown.join(", ")
             ));
         }

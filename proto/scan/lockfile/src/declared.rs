@@ -44,7 +44,7 @@ pub struct Manifest {
 }
 
 /// One thing that a manifest asks for.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, serde::Serialize)]
 pub struct Declared {
     /// The package's name.
     pub name: String,
@@ -55,7 +55,7 @@ pub struct Declared {
     role: Role,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, serde::Serialize)]
 enum Role {
     Plain,
     /// A dependency in `package.json`, with its key and its value.
@@ -83,6 +83,15 @@ impl Manifest {
             _ => return None,
         };
         Some(Self { kind, document, is_yaml: file_name.ends_with("ml") && kind == PackageType::Npm })
+    }
+
+    /// Returns the manifest of a Python package whose dependencies are the lines of a file. Includes and hashes are left out.
+    pub fn of_requirements(text: &str) -> Self {
+        let lines = text.lines().map(|line| line.split('#').next().unwrap_or_default().trim());
+        let lines: Vec<_> = lines
+            .filter(|line| !line.is_empty() && !["-r", "--requirement", "--hash"].iter().any(|option| line.starts_with(option)))
+            .collect();
+        Self { kind: PackageType::Pypi, document: json!({ "project": { "dependencies": lines } }), is_yaml: false }
     }
 
     /// Returns the ecosystem of the manifest.
@@ -119,14 +128,18 @@ impl Manifest {
 
     /// Lists the local directories whose packages are installed together with this one, as patterns relative to the manifest.
     pub fn local_patterns(&self) -> Vec<&str> {
-        let lists = ["/workspaces", "/workspaces/packages", "/packages", "/workspace/members", "/tool/uv/workspace/members"];
-        let lists = lists.into_iter().filter_map(|list| self.document.pointer(list)?.as_array());
         let tables = ["/dependencies", "/devDependencies", "/optionalDependencies", "/workspace/dependencies", "/tool/uv/sources"];
         let paths = tables.into_iter().flat_map(|table| self.members(table)).filter_map(|(_, how)| match how.as_str() {
             Some(spec) => spec.strip_prefix("file:").or(spec.starts_with("./").then_some(spec)),
             None => how["path"].as_str(),
         });
-        lists.flatten().filter_map(Value::as_str).chain(paths).collect()
+        self.member_patterns().chain(paths).collect()
+    }
+
+    /// Lists the members of the manifest's workspace, as patterns relative to the manifest.
+    pub fn member_patterns(&self) -> impl Iterator<Item = &str> {
+        let lists = ["/workspaces", "/workspaces/packages", "/packages", "/workspace/members", "/tool/uv/workspace/members"];
+        lists.into_iter().filter_map(|list| self.document.pointer(list)?.as_array()).flatten().filter_map(Value::as_str)
     }
 
     /// Lists the files from which setuptools reads the dependencies of a `pyproject.toml`, relative to that manifest.
@@ -203,9 +216,7 @@ impl Manifest {
         let lists = lists.into_iter().filter_map(|list| self.document.pointer(list)).chain(groups).filter_map(Value::as_array);
         let mut all: BTreeSet<_> =
             lists.flatten().filter_map(Value::as_str).filter(|line| self.may_apply(line)).flat_map(Declared::of_requirement).collect();
-        let dynamic = self.document["project"]["dynamic"].as_array().into_iter().flatten().filter_map(Value::as_str);
-        for key in dynamic.filter(|key| key.ends_with("dependencies") && self.document["tool"]["setuptools"]["dynamic"].get(key).is_none())
-        {
+        for key in self.dynamic_keys().filter(|key| self.document["tool"]["setuptools"]["dynamic"].get(key).is_none()) {
             // A build computes them, so no lock file covers them, and any change of the build's settings counts.
             all.insert(Declared::at(
                 &format!("dynamic {key}"),
@@ -220,6 +231,12 @@ impl Manifest {
             all.extend(how.as_array().map_or(std::slice::from_ref(how), Vec::as_slice).iter().flat_map(|how| places(name, how)));
         }
         all
+    }
+
+    /// Lists the kinds of dependencies that a Python package's build computes.
+    fn dynamic_keys(&self) -> impl Iterator<Item = &str> {
+        let keys = self.document["project"]["dynamic"].as_array().into_iter().flatten().filter_map(Value::as_str);
+        keys.filter(|key| key.ends_with("dependencies"))
     }
 
     /// Returns whether the marker of a requirement can be true for a version of Python and an environment that the project supports.
@@ -255,11 +272,6 @@ impl Declared {
     /// Returns whether this is a feature of a crate. No lock file says whether it has the crates that a feature needs.
     pub fn is_feature_of_crate(&self, kind: PackageType) -> bool {
         kind == PackageType::Cargo && matches!(self.role, Role::Feature(_))
-    }
-
-    /// Stands for requirements that were not read, so that no lock file is known to have them.
-    pub fn unread(what: &str) -> Self {
-        Self::at(what, what)
     }
 
     fn of_feature(name: &str, feature: &str) -> Self {
@@ -308,7 +320,7 @@ impl Declared {
     }
 
     /// Reads a requirement such as `name[extra]>=1; marker` or `name @ git+URL@revision`.
-    pub fn of_requirement(line: &str) -> Vec<Self> {
+    fn of_requirement(line: &str) -> Vec<Self> {
         let line = line.split(';').next().unwrap_or_default().trim();
         let (name, rest) = split_requirement(line);
         let (extras, rest) = rest.trim_start().strip_prefix('[').and_then(|extras| extras.split_once(']')).unwrap_or(("", rest));

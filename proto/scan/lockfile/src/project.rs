@@ -296,7 +296,7 @@ fn constrained(item: Item, pins: &mut BTreeMap<Option<Purl>, Vec<Item>>) -> Vec<
 }
 
 /// A path as reports have it: with `/`, and without `.` and needless `..`.
-fn shown(path: &Path) -> String {
+pub fn shown(path: &Path) -> String {
     let mut plain = PathBuf::new();
     for component in path.components() {
         match component {

@@ -87,7 +87,7 @@ impl Search<'_> {
         let (mut has_files, mut searched) = (false, BTreeSet::new());
         for root in self.for_changes().roots()? {
             let folder = Rc::new(at.folder_of(&root)?);
-            let now = root.files();
+            let mut now = root.files();
             let then = folder.files(&root, &now.files);
             has_files |= !now.files.is_empty()
                 || !now.excluded.is_empty()
@@ -99,7 +99,9 @@ impl Search<'_> {
             }
             let above = unlocked::settings_above(&folder).into_iter().filter(|path| !root.leaves_out(path));
             let above = above.map(|path| File { sparse: now.sparse.clone(), ..root.file_at(path) });
-            comparison.unlocked.extend(unlocked::changes(&folder, &now, &then, &above.collect::<Vec<_>>(), &mut comparison.notes));
+            let unlocked = unlocked::changes(&folder, &now, &then, &above.collect::<Vec<_>>(), &mut comparison.notes);
+            comparison.unlocked.extend(unlocked.items);
+            now.files.retain(|file| !unlocked.locked_elsewhere.contains(&file.path));
             for (path, _) in now.absent_submodules.iter().filter(|(path, commit)| !folder.has_submodule_at(path, commit)) {
                 let name = path.strip_prefix(folder.top().path()).unwrap_or(path).display();
                 comparison.notes.insert(format!("the submodule `{name}` has changed but is not checked out, so its files were not read"));

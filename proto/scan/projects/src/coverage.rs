@@ -8,13 +8,15 @@ use std::path::{Path, PathBuf};
 use quorate_lockfile::declared::{Catalogs, Declared, Locked, Manifest, OwnPackages, Place, is_script};
 use quorate_lockfile::decode;
 use quorate_proto::PackageType;
+use serde_json::Value;
 
 use crate::exclusion::matcher;
+use crate::linked::{self, Linked};
 use crate::locks::{project_of, script_of};
 use crate::manifest::mentions;
 use crate::names::{self, Family, Kind, lock_family};
 use crate::search::Found;
-use crate::{File, Origin, linked};
+use crate::{File, Origin};
 
 /// Opens a file that the given dependency file leads to.
 type Opener<'a> = &'a dyn Fn(&File, &Path) -> io::Result<Vec<u8>>;
@@ -34,10 +36,16 @@ pub(crate) struct Coverage<'a> {
 /// What the lock files lack to install one manifest.
 #[derive(Default)]
 pub(crate) struct Missing {
+    /// The first of those lock files.
+    pub(crate) lock: PathBuf,
     /// Each requirement, with the manifest that declares it.
     pub(crate) requirements: BTreeSet<(PathBuf, Declared)>,
     /// The [switches](Manifest::switches) of all manifests that are installed with it. A change to them can switch on such a requirement.
-    pub(crate) switches: BTreeMap<PathBuf, String>,
+    pub(crate) switches: BTreeMap<PathBuf, Value>,
+    /// The manifests of local dependencies that were read, apart from the members of the workspace.
+    pub(crate) linked: BTreeSet<PathBuf>,
+    /// The files of local dependencies whose requirements were not read.
+    pub(crate) unread: BTreeSet<PathBuf>,
 }
 
 /// A lock file, which is parsed when it is first needed.
@@ -64,8 +72,7 @@ impl<'a> Coverage<'a> {
         let included = |file: &'a File| {
             let paths = requirement_files(&file.path, manifests.get(file.path.as_path())?);
             let texts: Vec<_> = paths.iter().filter_map(|path| decode(&open(file, path).ok()?)).collect();
-            let lines = texts.iter().flat_map(|text| text.lines()).map(|line| line.split('#').next().unwrap_or_default().trim());
-            Some((file.path.as_path(), lines.filter(|line| !line.is_empty()).flat_map(Declared::of_requirement).collect()))
+            Some((file.path.as_path(), texts.iter().flat_map(|text| Manifest::of_requirements(text).declared()).collect()))
         };
         let included = found.compared.iter().chain(&found.excluded_manifests).filter_map(included).collect();
         let catalogs = manifests.iter().filter_map(|(path, manifest)| Some((*path, Catalogs::of(manifest)?))).collect();
@@ -82,7 +89,8 @@ impl<'a> Coverage<'a> {
     /// Returns whether the manifest at `path` may install others that are not below its directory.
     pub(crate) fn may_lead_out(&self, path: &Path) -> bool {
         self.manifests.get(path).is_some_and(|manifest| {
-            manifest.is_workspace() || !manifest.local_patterns().is_empty() || !manifest.local_dependencies().is_empty()
+            // The settings of cargo can name local directories too.
+            manifest.kind() == PackageType::Cargo || !manifest.local_patterns().is_empty() || !manifest.local_dependencies().is_empty()
         })
     }
 
@@ -104,15 +112,11 @@ impl<'a> Coverage<'a> {
         let Some(opener) = locks.first().map(|lock| lock.file) else { return missing };
         let open = |path: &Path| (self.open)(opener, path);
         let members = self.installed_with(path).into_iter().filter(|member| member.starts_with(nearest));
-        let members: Vec<_> = members.map(|member| (member, &self.manifests[member])).collect();
+        let members: Vec<_> = members.map(|member| (member, linked::resolved(nearest, member, &self.manifests[member], &open))).collect();
         // npm only links a directory outside of the project, and installs nothing for it.
         let follows_links = path.parent() == Some(nearest) && !locks.iter().all(|lock| is_of_npm(&lock.file.path));
-        let linked = if follows_links { linked::manifests(nearest, &members, &open) } else { Some(BTreeMap::new()) };
-        let linked = linked.unwrap_or_else(|| {
-            missing.requirements.insert((path.to_owned(), Declared::unread(&format!("over {} local directories", linked::MANIFESTS_MAX))));
-            BTreeMap::new()
-        });
-        let members: Vec<_> = members.into_iter().map(|(member, its)| (member, linked::resolved(nearest, member, its, &open))).collect();
+        let Linked { manifests: linked, unread } = if follows_links { Linked::of(nearest, &members, &open) } else { Linked::default() };
+        missing = Missing { lock: opener.path.clone(), linked: linked.keys().cloned().collect(), unread, ..missing };
         let of_members = members.iter().map(|(member, its)| (*member, its, &self.declared_in(member) | &its.declared()));
 
         let mut own = self.own.get(&family_of(manifest)).cloned().unwrap_or_default();

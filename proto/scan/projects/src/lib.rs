@@ -8,6 +8,7 @@
 #![cfg_attr(doc, doc(hidden))]
 
 mod actions;
+mod beyond;
 mod boundary;
 mod changes;
 mod checkout;
@@ -21,6 +22,7 @@ mod linked;
 mod locks;
 mod manifest;
 mod names;
+mod outdated;
 mod read;
 mod removals;
 mod scopes;

@@ -27,7 +27,7 @@ const HERE: &str = ".";
 const POM: &str = "a pom.xml cannot be read: audit the output of `mvn dependency:list` in its place, and pass --exclude";
 const FOREIGN: &str = "files of this format cannot be read: audit a bill of materials in its place, and pass --exclude";
 const NO_LOCK: &str = "it has dependencies that no lock file pins in or above its directory: make or update one, or scan its whole workspace. \
-    If it is only a local dependency of another project, pass --exclude";
+    If it is only a local dependency of another project, name its directory in --exclude";
 const MAYBE_TRACKED: &str =
     "it must be scanned if git tracks it, but `git ls-files` fails in its checkout: fix that error, or pass --exclude";
 

@@ -1,43 +1,52 @@
 //! Finds the changes that can decide what is installed although no lock file shows them: in the settings of package clients, in
 //! manifests, and in the dependencies that a lock file leaves open.
 
-use std::cell::LazyCell;
-use std::collections::{BTreeMap, BTreeSet};
-use std::path::{Component, Path, PathBuf};
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
 
 use quorate_lockfile::client_settings::{self, FILE_NAMES, SettingsChange};
 use quorate_lockfile::declared::{Manifest, is_script};
 use quorate_lockfile::project::{Item, Open};
 use quorate_lockfile::{decode, unanswered};
 
-use crate::File;
-use crate::coverage::{Coverage, parse, requirement_files};
+use crate::coverage::{parse, requirement_files};
 use crate::earlier::Earlier;
 use crate::locks::script_of;
 use crate::names::{family, lock_family};
+use crate::outdated::Outdated;
 use crate::read::is_missing;
 use crate::removals::{Removal, loses_extras, may_need_less};
 use crate::search::Found;
 use crate::tracked::Tracked;
+use crate::{File, beyond};
 
 /// The most keys or packages that a row names.
 const NAMED_MAX: usize = 5;
 
-/// Returns an item for each file whose change needs a review. `above` has the settings in the directories above the searched one.
-pub(crate) fn changes(folder: &Earlier, now: &Found, then: &Found, above: &[File], notes: &mut BTreeSet<String>) -> Vec<Item> {
+/// What a change does apart from the entries of lock files.
+pub(crate) struct Unlocked {
+    /// One item for each file whose change needs a review.
+    pub(crate) items: Vec<Item>,
+    /// The manifests that need no lock file of their own for this change, because other projects' lock files were checked for them.
+    pub(crate) locked_elsewhere: BTreeSet<PathBuf>,
+}
+
+/// Compares the files that a search has found with those of the revision. `above` has the settings in the directories above the searched one.
+pub(crate) fn changes(folder: &Earlier, now: &Found, then: &Found, above: &[File], notes: &mut BTreeSet<String>) -> Unlocked {
     let mut seen = BTreeSet::new();
     let files = now.compared.iter().chain(&then.compared).chain(above).filter(|file| seen.insert(&file.path));
     let change_of =
         |file: &File| if is_searched_lock(&file.path) { change_of_lock(file, folder) } else { change_of_settings(file, folder) };
     let mut items: Vec<_> = files.filter_map(change_of).collect();
     let changed = changed_files(folder, now, then);
-    let incomplete = [of_manifests(folder, now, then, &changed, notes), of_removals(folder, now, &changed, notes)].into_iter().flatten();
+    let Outdated { items: outdated, locked_elsewhere } = Outdated::of(folder, now, then, &changed, notes);
+    let incomplete = [outdated, of_removals(folder, now, &changed, notes), beyond::workspaces(folder, now)].into_iter().flatten();
     for item in incomplete.chain(unlocked_scripts(now, then)).chain(orphaned_locks(folder, now)).chain(newly_excluded(now, then)) {
         if items.iter().all(|other| other.file != item.file) {
             items.push(item);
         }
     }
-    items
+    Unlocked { items, locked_elsewhere }
 }
 
 /// Returns the paths at which clients look for settings in the directory of `folder`, and above it in the same checkout.
@@ -53,7 +62,8 @@ pub(crate) fn has_same_dependencies(file: &File, folder: &Earlier) -> bool {
     manifests.is_some_and(|(now, then)| now.has_dependencies_of(&then))
 }
 
-fn change_of_settings(file: &File, folder: &Earlier) -> Option<Item> {
+/// Returns an item if a change to the file can decide what a package client installs or runs.
+pub(crate) fn change_of_settings(file: &File, folder: &Earlier) -> Option<Item> {
     let path = &file.path;
     let now = file.open(path);
     if folder.has_same(path, &now) {
@@ -101,7 +111,7 @@ fn newly_excluded(now: &Found, then: &Found) -> impl Iterator<Item = Item> {
     now.excluded.iter().filter(was_covered).map(|file| for_review(file, "it now counts as vendored, so scans skip it".to_owned()))
 }
 
-fn for_review(file: &File, reason: String) -> Item {
+pub(crate) fn for_review(file: &File, reason: String) -> Item {
     let mut item = Item::unread(&file.path, Some(1), reason);
     item.entry.make_reviewable(file.digest_of(&file.path));
     item
@@ -170,53 +180,7 @@ fn of_removals(folder: &Earlier, now: &Found, changed: &BTreeSet<&Path>, notes: 
     items
 }
 
-/// Returns an item for each manifest that newly declares something that the lock files lack, because it or they have changed.
-fn of_manifests(folder: &Earlier, now: &Found, then: &Found, changed: &BTreeSet<&Path>, notes: &mut BTreeSet<String>) -> Vec<Item> {
-    let open_then = |_: &File, path: &Path| folder.open(path);
-    let (coverage, earlier) = (Coverage::of(now, &File::open), LazyCell::new(|| Coverage::of(then, &open_then)));
-    let mut names = BTreeMap::new();
-    for file @ File { path, .. } in &now.compared {
-        let Some((ecosystem, project)) = coverage.project_of(path) else { continue };
-        // A manifest that the lock file does not cover, such as an example's, counts only if another manifest installs it.
-        if path.parent() != Some(project) && now.files.iter().any(|file| file.path == *path) {
-            continue;
-        }
-        let has_change = changed.iter().any(|file| file.starts_with(project) || file.ends_with("pnpm-workspace.yaml"));
-        // The search does not see a change to a local dependency outside of its directory.
-        let may_have_change = path.parent() == Some(project) && coverage.may_lead_out(path);
-        let missing = if has_change || may_have_change { coverage.missing(path) } else { continue };
-        let known = if missing.requirements.is_empty() { continue } else { earlier.missing(path) };
-        for requirement @ (member, declared) in &missing.requirements {
-            let (is_new, is_feature) = (!known.requirements.contains(requirement), declared.is_feature_of_crate(ecosystem));
-            if !is_feature && (is_new || missing.switches != known.switches) {
-                let (_, lacking) = names.entry(member.clone()).or_insert_with(|| (file, BTreeSet::new()));
-                lacking.insert(declared.name.clone());
-            } else if is_new && !changed.contains(project.join("Cargo.lock").as_path()) {
-                let name = &declared.name;
-                notes.insert(format!(
-                    "a new feature of `{name}` may need crates that Cargo.lock lacks: build with `--locked`, which refuses them"
-                ));
-            }
-        }
-    }
-    // A changed manifest that no lock file covers has an item already.
-    names.retain(|path, _| !(changed.contains(path.as_path()) && now.files.iter().any(|file| file.path == *path)));
-    let item = |(path, (installer, names)): (PathBuf, (&File, BTreeSet<String>))| {
-        let is_outside = path.components().any(|part| part == Component::ParentDir);
-        let (installer_name, names) = (installer.path.display(), listed(&names));
-        let reason = if is_outside {
-            format!(
-                "`{installer_name}` installs it, and may now need a version of {names} that its own lock file lacks: update that lock file"
-            )
-        } else {
-            format!("its lock file does not have what it now requires of {names}: update the lock file")
-        };
-        for_review(&File { path, ..installer.clone() }, reason)
-    };
-    names.into_iter().map(item).collect()
-}
-
-fn listed(names: &BTreeSet<String>) -> String {
+pub(crate) fn listed(names: &BTreeSet<String>) -> String {
     let shown: Vec<_> = names.iter().take(NAMED_MAX).map(|name| format!("`{name}`")).collect();
     format!("{}{}", shown.join(", "), if names.len() > NAMED_MAX { " and more" } else { "" })
 }

@@ -15,12 +15,23 @@ const PROJECT_KEYS: [(&str, &[&str]); 4] = [
     ("/tool/pdm", &["dev-dependencies"]),
 ];
 
+/// The keys that apply to every project that depends on a package.
+const REQUIREMENT_KEYS: [(&str, &[&str]); 3] = [
+    ("", &["dependencies", "build-dependencies", "build_dependencies", "optionalDependencies", "peerDependencies", "build-system"]),
+    ("/project", &["dependencies", "optional-dependencies", "requires-python"]),
+    ("/tool/uv", &["sources"]),
+];
+
 impl Manifest {
     /// Lists the directories from which the manifest takes packages, relative to the manifest.
     pub fn local_dependencies(&self) -> Vec<&str> {
         let sources = self.entries().flat_map(|(_, how)| how.as_array().map_or(std::slice::from_ref(how), Vec::as_slice));
         let directories = sources.filter_map(|how| match how.as_str() {
-            Some(spec) => spec.strip_prefix("file:").or(spec.strip_prefix("portal:")),
+            Some(spec) => {
+                // Yarn 1 takes a bare path for `file:`.
+                let bare = (spec.starts_with("./") || spec.starts_with("../")).then_some(spec);
+                spec.strip_prefix("file:").or(spec.strip_prefix("portal:")).or(bare)
+            }
             None => how["path"].as_str(),
         });
         directories.collect()
@@ -28,8 +39,8 @@ impl Manifest {
 
     /// Describes everything in the manifest that can switch on an optional requirement of a local package, its own included.
     ///
-    /// A lock file lacks the optional requirements that are off, so that is harmless only while this text stays the same.
-    pub fn switches(&self) -> String {
+    /// A lock file lacks the optional requirements that are off, so that is harmless only while this value stays the same.
+    pub fn switches(&self) -> Value {
         let entries: Vec<_> = self.entries().filter(|(_, how)| how["path"].is_string() || how["optional"] == true).collect();
         let switches = entries
             .iter()
@@ -44,7 +55,17 @@ impl Manifest {
         requested.retain(|one| {
             self.kind == PackageType::Pypi && matches!(one.role, Role::Feature(_)) && (is_local(&one.name) || is_own(&one.name))
         });
-        format!("{} {requested:?}", json!([self.document["features"], switches.collect::<Vec<_>>(), extras, also_required]))
+        json!([self.document["features"], switches.collect::<Vec<_>>(), extras, also_required, requested])
+    }
+
+    /// Returns whether [`Self::declared`] lists the requirements. Without `[project]`, only a Python package's build tool knows them.
+    pub fn states_requirements(&self) -> bool {
+        self.kind != PackageType::Pypi || self.document["project"].is_object()
+    }
+
+    /// Returns whether a Python package's build computes some of its dependencies.
+    pub fn has_dynamic_dependencies(&self) -> bool {
+        self.dynamic_keys().next().is_some()
     }
 
     /// Lists the entries of the tables in which a dependency can name a directory.
@@ -58,12 +79,23 @@ impl Manifest {
     /// Returns the part of the manifest that applies if another project depends on it. Development dependencies are not installed then.
     #[must_use]
     pub fn as_dependency(&self) -> Self {
+        self.without(&PROJECT_KEYS)
+    }
+
+    /// Returns whether the manifest may give its own developers other packages than the `earlier` one, or than none.
+    pub fn differs_for_developers(&self, earlier: Option<&Self>) -> bool {
+        let empty = Self { document: Value::Null, ..*self };
+        !self.without(&REQUIREMENT_KEYS).has_dependencies_of(&earlier.unwrap_or(&empty).without(&REQUIREMENT_KEYS))
+    }
+
+    /// Returns a copy without these keys. Those of the top table are removed from cargo's tables for platforms too.
+    fn without(&self, keys: &[(&str, &[&str])]) -> Self {
         let mut document = self.document.clone();
-        for (table, keys) in PROJECT_KEYS {
+        for (table, keys) in keys {
             remove(document.pointer_mut(table), keys);
-        }
-        for target in values_of(document.get_mut("target")) {
-            remove(Some(target), &["dev-dependencies", "dev_dependencies"]);
+            for target in values_of(document.get_mut("target")).filter(|_| table.is_empty()) {
+                remove(Some(target), keys);
+            }
         }
         Self { document, ..*self }
     }

@@ -40,11 +40,7 @@ fn a_crate_outside_the_project_counts_although_it_has_its_own_lock_file() {
         repository.write(&[("helper/Cargo.toml", &manifest("helper", more))]);
         for root in ["", "app"] {
             let reasons = reasons(&repository, root);
-            assert_eq!(
-                reasons.iter().any(|reason| reason.contains("app/Cargo.toml` installs it")),
-                counts,
-                "{more} in `{root}`: {reasons:?}"
-            );
+            assert_eq!(reasons.iter().any(|reason| reason.contains("app/Cargo.lock`")), counts, "{more} in `{root}`: {reasons:?}");
         }
         repository.commit();
         assert_eq!(repository.changed("app"), NONE, "{more}");
@@ -129,10 +125,149 @@ fn a_local_package_of_uv_or_pnpm_counts_but_not_one_that_npm_only_links() {
         ("pyproject.toml", uv, ("uv.lock", "version = 1\n[[package]]\nname = 'app'\nsource = { virtual = '.' }\n"), true),
         ("package.json", npm, ("pnpm-lock.yaml", "lockfileVersion: '9.0'\nimporters:\n  .: {}\n"), true),
         ("package.json", (npm.0, r#"{"peerDependencies": {"other": "1"}}"#), ("pnpm-lock.yaml", "lockfileVersion: '9.0'\n"), true),
+        ("package.json", (r#"{"dependencies": {"helper": "../helper"}}"#, npm.1), ("yarn.lock", "# yarn lockfile v1\n"), true),
         ("package.json", npm, ("package-lock.json", r#"{"lockfileVersion": 3, "packages": {}}"#), false),
     ] {
         let repository = Repository::with(&[(&format!("app/{name}"), own), (&format!("app/{lock_name}"), lock)]);
         repository.write(&[(&format!("helper/{name}"), changed)]);
         assert_eq!(reasons(&repository, "app").iter().any(|reason| reason.contains("`other`")), counts, "{lock_name}");
+    }
+}
+
+#[test]
+fn a_local_dependency_whose_requirements_cannot_be_read_needs_a_review_when_it_changes() {
+    let poetry = "[tool.poetry]\nversion = '1'\n[tool.poetry.dependencies]\nlib = '1'";
+    for (name, text, old, new, counts) in [
+        ("setup.py", "setup(install_requires=['lib'])", "lib", "other", true),
+        ("setup.py", "setup(version='1')", "1", "2", false),
+        ("setup.cfg", "[options]\nzip_safe = 1", "zip_safe = 1", "install_requires = other", true),
+        ("pyproject.toml", poetry, "lib", "other", true),
+        ("pyproject.toml", "[project]\n[build-system]\nrequires = ['wheel']", "wheel", "other", true),
+        ("pyproject.toml", poetry, "version = '1'", "version = '2'", false),
+        ("pyproject.toml", "[project]\ndependencies = []", "[]", "['other'", true),
+        ("pyproject.toml", "[project]\ndependencies = []", "dependencies = []", "\"d\\u0065p\\u0065ndencies\" = ['other'", true),
+    ] {
+        let helper = format!("helper/{name}");
+        let files = [
+            ("app/pyproject.toml", "[project]\nname = 'app'\n[tool.uv.sources]\nhelper = { path = '../helper' }"),
+            ("app/uv.lock", "version = 1\n[[package]]\nname = 'app'\nsource = { virtual = '.' }\n"),
+            (&helper, text),
+        ];
+        assert_eq!(needs_review(&files, (&helper, old, new)), counts, "{name}: {new}");
+        assert!(!needs_review(&files, ("app/pyproject.toml", "'app'", "'app'\nversion = '2'")), "{name}");
+    }
+}
+
+/// Returns a repository whose application installs a local crate without a lock file.
+fn with_helper(helper: &str) -> Repository {
+    Repository::with(&[
+        ("app/Cargo.toml", &manifest("app", "[dependencies]\nhelper = { path = '../helper' }")),
+        ("app/Cargo.lock", &cargo_lock(&["app", "helper"])),
+        ("helper/Cargo.toml", &manifest("helper", helper)),
+    ])
+}
+
+const OPTIONAL: &str = "[dependencies]\nother = { version = '1', optional = true }";
+
+#[test]
+fn a_new_default_feature_counts_from_the_top_of_the_repository() {
+    let repository = with_helper(OPTIONAL);
+    repository.write(&[("helper/Cargo.toml", &manifest("helper", &format!("{OPTIONAL}\n[features]\ndefault = ['other']")))]);
+    for root in ["", "app"] {
+        assert!(matches!(&reasons(&repository, root)[..], [reason] if reason.contains("`other`")), "{root}");
+    }
+}
+
+#[test]
+fn the_acceptance_of_an_unused_optional_requirement_ends_when_it_is_switched_on() {
+    let repository = with_helper("");
+    let digests =
+        |root| repository.changes(root).project.items.iter().filter_map(|item| item.entry.reviewable_digest()).collect::<Vec<_>>();
+    repository.write(&[("helper/Cargo.toml", &manifest("helper", OPTIONAL))]);
+    let accepted = ["", "app"].map(|root| (root, digests(root)));
+    repository.write(&[("app/Cargo.toml", &manifest("app", "[dependencies]\nhelper = { path = '../helper', features = ['other'] }"))]);
+    for (root, accepted) in accepted {
+        assert!(!accepted.is_empty() && digests(root).iter().any(|digest| !accepted.contains(digest)), "{root}");
+    }
+}
+
+#[test]
+fn an_acceptance_does_not_cover_the_lock_file_of_another_project() {
+    let repository = with_helper("");
+    let digests = || repository.changes("").project.items.iter().filter_map(|item| item.entry.reviewable_digest()).collect::<Vec<_>>();
+    repository.write(&[("helper/Cargo.toml", &manifest("helper", OPTIONAL))]);
+    let accepted = digests();
+    repository.write(&[
+        ("second/Cargo.toml", &manifest("second", "[dependencies]\nhelper = { path = '../helper' }")),
+        ("second/Cargo.lock", &cargo_lock(&["second", "helper"])),
+    ]);
+    assert!(matches!((&accepted[..], &digests()[..]), ([then], [now]) if then != now), "{accepted:?}");
+}
+
+#[test]
+fn a_local_dependency_needs_its_own_lock_file_only_for_what_its_developers_install() {
+    for (more, findings) in [("[dependencies]\nlib = '1'", 0), ("[dependencies]\nother = '1'", 1), ("[dev-dependencies]\nlib = '1'", 1)] {
+        let repository = with_helper("");
+        repository.write(&[("helper/Cargo.toml", &manifest("helper", more))]);
+        assert_eq!(repository.changed("").len(), findings, "{more}");
+    }
+}
+
+#[test]
+fn the_files_from_which_a_local_python_package_takes_its_requirements_count() {
+    let dynamic = "[project]\nname = 'helper'\ndynamic = ['dependencies']\n";
+    let setuptools = format!("{dynamic}[tool.setuptools.dynamic]\ndependencies.file = ['lists/runtime']");
+    let hatch = format!("{dynamic}[tool.hatch.metadata.hooks.requirements_txt]\nfiles = ['requirements.in']");
+    let script = "setup(install_requires=read('requirements.txt'), long_description=read('CHANGES.txt'))";
+    for (name, text, list, counts) in [
+        ("pyproject.toml", &*setuptools, "lists/runtime", true),
+        ("pyproject.toml", &hatch, "requirements.in", true),
+        ("setup.py", script, "requirements.txt", true),
+        ("setup.py", script, "base.txt", true),
+        ("setup.py", script, "CHANGES.txt", false),
+    ] {
+        let (helper, list) = (format!("helper/{name}"), format!("helper/{list}"));
+        let files = [
+            ("app/pyproject.toml", "[project]\nname = 'app'\n[tool.uv.sources]\nhelper = { path = '../helper' }"),
+            ("app/uv.lock", "version = 1\n[[package]]\nname = 'app'\nsource = { virtual = '.' }\n"),
+            ("helper/requirements.txt", "-r base.txt"),
+            (&helper, text),
+            (&list, "# none"),
+        ];
+        assert_eq!(needs_review(&files, (&list, "# none", "other")), counts, "{list}");
+        assert!(!needs_review(&files, (&list, "# none", "# nothing")), "{list}");
+    }
+}
+
+#[test]
+fn a_directory_that_the_settings_of_cargo_patch_in_counts() {
+    for (settings, directory) in [("app/.cargo/config.toml", "../fork"), (".cargo/config", "fork")] {
+        let (app, fork) = (manifest("app", "[dependencies]\nfork = '1'"), manifest("fork", "[dependencies]"));
+        let files = [
+            ("app/Cargo.toml", &*app),
+            ("app/Cargo.lock", &cargo_lock(&["app", "fork"])),
+            (settings, &format!("[patch.crates-io]\nfork.path = '{directory}'")),
+            ("fork/Cargo.toml", &fork),
+        ];
+        for (name, counts) in [("lib", false), ("other", true)] {
+            let edit = ("fork/Cargo.toml", "[dependencies]", &*format!("[dependencies]\n{name} = '1'"));
+            assert_eq!(needs_review(&files, edit), counts, "{settings}: {name}");
+        }
+    }
+}
+
+#[test]
+fn a_workspace_that_reaches_beyond_the_scanned_directory_does_not_pass() {
+    let repository = Repository::with(&[
+        ("Cargo.toml", "[workspace]\nmembers = ['member']"),
+        ("Cargo.lock", &cargo_lock(&["member"])),
+        ("member/Cargo.toml", &manifest("member", "[dependencies]\nlib = '1'")),
+        ("example/Cargo.toml", &manifest("example", "[dependencies]\nother = '1'")),
+        ("web/pnpm-workspace.yaml", "packages: ['../widgets/*']"),
+        ("web/pnpm-lock.yaml", "lockfileVersion: '9.0'\n"),
+    ]);
+    for (root, reason) in [("member", Some("above the scanned directory")), ("web", Some("members outside")), ("example", None)] {
+        let found: Vec<_> = repository.changes(root).project.items.into_iter().filter_map(|item| item.entry.unread).collect();
+        assert!(found.len() == reason.iter().len() && found.iter().zip(reason).all(|(found, it)| found.contains(it)), "{root}: {found:?}");
     }
 }
