@@ -84,7 +84,7 @@ fn without_directory(package: &Purl) -> Purl {
 /// Returns whether an assessment already shows an advisory against `release`. A signer may have signed it for each known file too.
 fn shows(shown: &Assessment, advisory: &Notice, release: &Purl) -> bool {
     let is_of_release = shown.subject.artifact().is_some_and(|file| file.slot.is_of(release));
-    shown.advisories.iter().any(|own| own == advisory || (is_of_release && own.id == advisory.id && own.reason == advisory.reason))
+    shown.advisories.iter().any(|own| own == advisory || (is_of_release && own.identity() == advisory.identity()))
 }
 
 impl Session {
@@ -223,8 +223,8 @@ impl Session {
 
     async fn find_package(&self, purl: &Purl, progress: impl Fn(usize, usize)) -> Result<Found, ServerError> {
         let Some(mut list) = self.listed(purl).await? else { return Ok(self.unknown(purl).await) };
-        if list.artifacts.is_empty() && purl.kind() == Some(PackageType::Deb) {
-            list = self.debian_releases(purl).await?;
+        if list.artifacts.is_empty() && purl.version().is_some() && matches!(purl.kind(), Some(PackageType::Deb | PackageType::Pypi)) {
+            list = Some(self.respelt_releases(purl).await?).filter(|respelt| !respelt.artifacts.is_empty()).unwrap_or(list);
         }
         let mut wanted = list.artifacts;
         let cut = list.truncated || wanted.len() > ARTIFACTS_MAX;
@@ -253,8 +253,8 @@ impl Session {
         Ok(list)
     }
 
-    /// The artifacts of the Debian releases that a package URL without epoch or revision means.
-    async fn debian_releases(&self, purl: &Purl) -> Result<ArtifactList, ServerError> {
+    /// Lists the artifacts whose version is written differently: with Debian's epoch or revision, or as `1.1.0` for PyPI's `1.1`.
+    async fn respelt_releases(&self, purl: &Purl) -> Result<ArtifactList, ServerError> {
         let (package, releases) = (purl.without_version(), Releases::from(purl));
         let mut list = self.listed(&package).await?.unwrap_or_default();
         list.artifacts.retain(|artifact| releases.include(&artifact.slot.package));

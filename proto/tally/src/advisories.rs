@@ -33,6 +33,13 @@ pub struct Notice {
     pub within: Vec<PurlPattern>,
 }
 
+impl Notice {
+    /// Returns what all notices of one advisory share. Its signer signs one for each file or release.
+    pub fn identity(&self) -> (&str, &str) {
+        (&self.id, &self.reason)
+    }
+}
+
 /// What an advisory names.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
@@ -98,8 +105,8 @@ impl Advisories {
             }),
         });
         found.retain(|notice| notice.within.is_empty() || package.is_some_and(|package| is_within(&notice.within, package)));
-        found.sort_by(|a, b| (&a.id, &a.reason).cmp(&(&b.id, &b.reason)));
-        found.dedup_by(|a, b| (&a.id, &a.reason) == (&b.id, &b.reason));
+        found.sort_by(|a, b| a.identity().cmp(&b.identity()));
+        found.dedup_by(|a, b| a.identity() == b.identity());
         found
     }
 
