@@ -38,6 +38,9 @@ fn the_hash_of_a_verified_file_verifies_no_other_release() {
         let ran = world.ask(world.routes(), &["scan", "--verdicts-only", "requirements.txt"]);
         assert_eq!(ran.code, code, "{requirement}: {}{}", ran.stdout, ran.stderr);
     }
+    for (release, code) in [("click==8.1.8.0", 0), ("click==8.1", 3)] {
+        assert_eq!(world.ask(world.routes(), &["verify", release]).code, code, "{release}");
+    }
 }
 
 #[test]
@@ -101,7 +104,11 @@ fn a_package_from_an_unusual_host_is_not_called_rebuilt() {
     let audit = ["audit", "package-lock.json"];
     for (host, code, part) in [
         ("registry.example", 3, "1 of 3 packages verified"),
-        ("evil.example", 3, "Not verified (other-host): comes from evil.example, unlike most packages here"),
+        (
+            "evil.example",
+            3,
+            "HOLD  left-pad 1.3.0  (npm, package-lock.json:1)\n      Not verified (other-host): comes from evil.example, unlike most packages here",
+        ),
     ] {
         let others = [package("a", "1.0.0", "registry.example"), package("b", "1.0.0", "registry.example")].join(",");
         let lock = format!(r#"{{"lockfileVersion": 3, "packages": {{{others},{}}}}}"#, package("left-pad", "1.3.0", host));
@@ -142,6 +149,7 @@ fn packages_without_results_wait_until_they_are_old_enough() {
     let network = network();
     let file = |name: &str, text: &str| network.world.file(name, text.as_bytes());
     file("pending.txt", &format!("fresh==1.0 --hash=sha256:{}\n", Digest::of(b"fresh").to_hex()));
+    file("borrowed.txt", &format!("other==1.0 --hash=sha256:{}\n", Digest::of(b"fresh").to_hex()));
     file("any-file.txt", "fresh==1.0\n");
     file("undated.txt", "unheard==2.0\n");
     file("git.txt", "mine @ git+https://forge.example/mine@0102\n");
@@ -157,6 +165,8 @@ fn packages_without_results_wait_until_they_are_old_enough() {
         // Operators have signed that `fresh` was published on the 14th of January 2026.
         ("pending.txt", "2026-02-01", 0, "WARN  fresh 1.0  (pypi, pending.txt:1)\n      Waiting (pending): 2 matched"),
         ("pending.txt", "2026-01-01", 1, "FAIL  fresh 1.0  (pypi, pending.txt:1)\n      Waiting (pending): 2 matched"),
+        // The age of `fresh` says nothing about another package that pins its hash.
+        ("borrowed.txt", "2026-02-01", 1, "too young, since nobody knows when it was published"),
         ("any-file.txt", "2026-02-01", 1, "too young, since nobody knows when it was published"),
         ("uv.lock", "14d", 0, &format!("{unheard}; published 2024-05-01")),
         ("uv.lock", "2024-01-01", 1, &format!("{unheard}; too young, published 2024-05-01")),

@@ -9,7 +9,7 @@ use quorate_proto::{Digest, PackageType, Purl, Timestamp};
 use quorate_tally::advisories::Advisories;
 use quorate_tally::conclusion::{Conclusion, Details};
 use quorate_tally::decision::{Decision, Ground, Question, decide};
-use quorate_tally::{Disposition, Policy, State};
+use quorate_tally::{Policy, State};
 
 use crate::reason::Reason;
 use crate::result::PackageResult;
@@ -58,7 +58,8 @@ impl Facts<'_> {
         if (entry.sha256().is_empty() && !is_one_file) || choice.unhashed > 0 {
             return None;
         }
-        let is_known = |digest: &Digest| self.known.iter().any(|file| file.artifact.digest == *digest);
+        let is_known =
+            |digest: &Digest| self.known.iter().any(|file| file.artifact.digest == *digest) && !self.is_of_other_release(entry, *digest);
         let installed = self.known.iter().filter(|file| !choice.apart.contains_key(&file.artifact.digest));
         let times: Option<Vec<_>> = installed.map(|file| file.published).collect();
         times.filter(|_| choice.installed.iter().all(is_known))?.into_iter().max()
@@ -136,8 +137,8 @@ impl Facts<'_> {
         match decision.ground {
             Ground::NoVerdict if decision.details.caveat.is_none() => None,
             Ground::OtherBytes(published) => other_bytes(entry, published),
-            _ if decision.disposition == Disposition::Met && self.is_of_other_release(entry, digest) => None,
-            _ => Some(of_decision(entry, decision)),
+            _ => Some(of_decision(entry, decision))
+                .filter(|result| !self.is_of_other_release(entry, digest) || (result.outcome() != Outcome::Met && is_doubted(result))),
         }
     }
 
