@@ -38,8 +38,10 @@ fn an_advisory_holds_for_a_release_that_nobody_rebuilt() {
             &["explain", &purl],
         ] {
             let ran = network.ask(arguments);
+            // A scan names the package on the first line, and its state on the second.
+            let state = ran.stdout.lines().nth(usize::from(arguments[0] == "audit")).unwrap_or_default();
             assert!(
-                ran.code == 1 && ran.first_entry().contains("compromised") && ran.stdout.contains(SHOWN),
+                ran.code == 1 && ran.first().starts_with("FAIL ") && state.contains("compromised") && ran.stdout.contains(SHOWN),
                 "{arguments:?}: {}{}",
                 ran.stdout,
                 ran.stderr

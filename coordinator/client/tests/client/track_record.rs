@@ -78,8 +78,14 @@ fn an_audit_holds_departures_in_every_format_and_keeps_their_texts_as_text() {
     add_to_policy(&network, "[gate]\nwait_days = 3650\n");
     lock(&network, &[("hook", OLD), ("native", OLD)]);
     for (format, parts) in [
-        ("human", ["Waiting (risk signal): 1.0 is rebuilt", "0 of 2 packages verified; 1 not verified, 1 waiting.\n"]),
-        ("human", ["Not verified (trust downgrade): ", "machine code: native/lib/fast.so"]),
+        (
+            "human",
+            [
+                "HOLD  hook 1.0  (pypi, uv.lock:2)\n      Waiting (risk signal): 1.0 is rebuilt",
+                "0 of 2 packages verified; 1 not verified, 1 waiting.\n",
+            ],
+        ),
+        ("human", ["HOLD  native 1.0  (pypi, uv.lock:7)\n      Not verified (trust downgrade): ", "machine code: native/lib/fast.so"]),
         ("human", ["it waits until 2036-01-", "held until a reviewer approves it or its commit appears"]),
         ("markdown", ["| waiting (risk signal) | ``1.0 is rebuilt", r"[x](y) <b>\u{7c}`"]),
         ("junit", ["failures=\"2\"", "[x](y) &lt;b&gt;|`"]),
@@ -116,6 +122,7 @@ fn an_audit_names_the_verified_file_that_the_lock_also_pins() {
         "{}",
         ran.stdout
     );
+    assert!(ran.stdout.ends_with(".\nScan failed.\n"), "{}", ran.stdout);
     let instead = json!({ "name": sdist.slot.file, "digest": sdist.digest, "option": "--no-binary fast" });
     assert_eq!(audit(&["both.txt", "--format=json"]).json()["packages"][0]["instead"], instead);
     assert!(!audit(&["one.txt"]).stdout.contains("--no-binary"));

@@ -1,5 +1,6 @@
 //! The report of an audit, for people and for other programs.
 
+mod entries;
 mod markdown;
 mod sarif;
 mod scan;

@@ -6,7 +6,8 @@ use std::fmt::Write as _;
 use quorate_proto::Purl;
 use quorate_tally::State;
 
-use super::{Report, SHOWN_MAX};
+use super::Report;
+use super::entries::{INDENT, PlainEntries, labelled};
 use crate::advice::{Decision, ROTATE_CREDENTIALS, for_shell};
 use crate::image::ImageSummary;
 use crate::row::{Outcome, Row};
@@ -30,21 +31,15 @@ impl Report {
 
     pub(super) fn verdicts_for_terminal(&self, paint: Paint) -> String {
         let mut text = String::new();
-        // Most packages can lack a verdict, so only the first of those get an entry. A finding always gets one.
-        let mut plain_entries: BTreeMap<(&str, Decision), usize> = BTreeMap::new();
+        let mut plain_entries = PlainEntries::default();
         for (row, &fails) in self.packages.iter().zip(&self.failing).filter(|(row, _)| row.is_trouble() || row.is_accepted) {
             let is_finding = row.outcome == Outcome::Violated || row.is_held || row.is_accepted || row.is(RowState::NotLookedAt);
-            let is_plain = !is_finding && row.details.may_pass_as_unknown();
-            let earlier = plain_entries.entry((&row.state, decision(row, fails))).or_default();
-            *earlier += usize::from(is_plain);
-            if !is_plain || *earlier <= SHOWN_MAX {
-                text += &entry(row, decision(row, fails), &verdict_lines(row), paint);
+            let decision = decision(row, fails);
+            if is_finding || !row.details.may_pass_as_unknown() || plain_entries.admit(decision, label(decision), &row.state) {
+                text += &entry(row, decision, &verdict_lines(row), paint);
             }
         }
-        for ((state, decision), number) in plain_entries.into_iter().filter(|(_, number)| *number > SHOWN_MAX) {
-            let more = count(number - SHOWN_MAX, "more package");
-            let _ = writeln!(text, "{} {more} in the state `{state}`, which `--format csv` lists\n", label(decision, paint));
-        }
+        text += &plain_entries.left_out(paint);
         let _ = writeln!(text, "{}{}.", self.files(), self.summary());
         text.extend(self.remarks().into_iter().flatten().map(|remark| remark + "\n"));
         text + &self.conclusion("Remove each suspect release.", paint)
@@ -108,14 +103,12 @@ fn decision(row: &Row, fails: bool) -> Decision {
 }
 
 /// Returns the first word of an entry. A package that passes has an entry only because of a warning.
-fn label(decision: Decision, paint: Paint) -> String {
-    let (word, tone) = if decision.stops() { (decision.label(), decision.tone()) } else { ("WARN", Tone::Unsure) };
-    paint.tone(tone, &format!("{word:<5}"))
+fn label(decision: Decision) -> &'static str {
+    if decision.stops() { decision.label() } else { "WARN" }
 }
 
 fn explanation(lead: &str, row: &Row) -> String {
-    let accepted = if row.is_accepted { "accepted: " } else { "" };
-    format!("{lead}: {accepted}{}{}.", sentence(&row.reason), row.source_suffix())
+    format!("{lead}: {}{}{}.", row.acceptance_prefix(), sentence(&row.reason), row.source_suffix())
 }
 
 /// Returns the reason for a row, the file to install instead, and the command that shows its evidence if the operators have any.
@@ -142,10 +135,10 @@ fn entry(row: &Row, decision: Decision, lines: &[String], paint: Paint) -> Strin
         Err(_) if row.package.is_empty() => (row.place(), row.place()),
         Err(_) => (row.package.clone(), row.place()),
     };
-    let mut text = format!("{} {}", label(decision, paint), paint.tone(Tone::Head, &plain(title.trim_end())));
+    let mut text = labelled(decision, label(decision), paint) + &paint.tone(Tone::Head, &plain(title.trim_end()));
     if place != title {
         let _ = write!(text, "  {}", paint.tone(Tone::Faint, &format!("({})", plain(&place))));
     }
-    text.extend(lines.iter().map(|line| format!("\n      {line}")));
+    text.extend(lines.iter().map(|line| format!("\n{INDENT}{line}")));
     text + "\n\n"
 }

@@ -49,11 +49,16 @@ impl Row {
 
     /// The reason, and the file to install instead. Publishers wrote parts of the text.
     pub(crate) fn reason_with_advice(&self) -> String {
-        let reason = if self.is_accepted { format!("accepted: {}", self.reason) } else { self.reason.clone() };
+        let reason = format!("{}{}", self.acceptance_prefix(), self.reason);
         match &self.instead {
             Some(instead) => format!("{reason}; {}", instead.advice()),
             None => reason,
         }
+    }
+
+    /// Returns the word that comes before the reason if a reviewer has accepted the finding.
+    pub(crate) const fn acceptance_prefix(&self) -> &'static str {
+        if self.is_accepted { "accepted: " } else { "" }
     }
 
     /// ` [source: git]`, if a source was found.

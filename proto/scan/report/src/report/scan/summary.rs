@@ -33,7 +33,7 @@ impl<'a> Summary<'a> {
             }
             _ if all == 0 && !self.private().is_empty() => Prose::new("No package was checked."),
             _ if all == 0 => Prose::new("No package needs a check."),
-            Some(_) if self.packages.iter().any(|package| package.assessment.package.is_none()) => {
+            Some(_) if self.packages.iter().any(|package| package.assessment.package.is_none() || package.row.before.is_empty()) => {
                 Prose::new(format!("{}: {}.", count(all, "change"), parts.join(", ")))
             }
             Some(_) => Prose::new(format!("{}: {}.", count(all, "upgrade"), parts.join(", "))),

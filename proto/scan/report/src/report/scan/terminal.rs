@@ -1,18 +1,15 @@
 //! Lays out a scan's report for a terminal.
 
-use std::cmp::Reverse;
-use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 use super::actions::{self, Merged, Warnings};
 use super::summary::Summary;
 use super::{Decision, Scanned, hosts};
 use crate::assessment::{FileReview, Prose};
-use crate::report::{Report, SHOWN_MAX};
+use crate::report::Report;
+use crate::report::entries::{INDENT, PlainEntries, labelled};
 use crate::text::{Paint, Tone, count, plain, source_line, visible};
 
-/// The indentation of the lines below an entry's first line, which leaves room for the longest label.
-const INDENT: &str = "      ";
 /// The most characters in a line of code.
 pub(super) const LINE_CHARS_MAX: usize = 420;
 
@@ -23,20 +20,14 @@ impl Report {
         let packages = merged.packages();
         let (failed_hosts, entries) = hosts::split(&packages);
         let mut text = String::new();
-        // An outage or a project without lock files gives hundreds of equal entries. Entries with code to review are never left out.
-        let mut plain_entries: BTreeMap<(Reverse<Decision>, &str, &str), usize> = BTreeMap::new();
+        let mut plain_entries = PlainEntries::default();
         for (package, label) in entries.iter().filter_map(|package| Some((*package, package.label()?))) {
             let is_finding = package.status == Decision::Fail || package.row.is_held || !package.assessment.files.is_empty();
-            let earlier = plain_entries.entry((Reverse(package.status), label, &package.row.state)).or_default();
-            *earlier += usize::from(!is_finding);
-            if is_finding || *earlier <= SHOWN_MAX {
+            if is_finding || plain_entries.admit(package.status, label, &package.row.state) {
                 text += &entry(package, label, paint);
             }
         }
-        for ((Reverse(decision), label, state), number) in plain_entries.into_iter().filter(|(_, number)| *number > SHOWN_MAX) {
-            let more = count(number - SHOWN_MAX, "more package");
-            let _ = writeln!(text, "{}{more} in the state `{state}`, which `--format csv` lists\n", labelled(decision, label, paint));
-        }
+        text += &plain_entries.left_out(paint);
         for sentence in failed_hosts {
             let _ = writeln!(text, "{}{}\n", labelled(Decision::Error, "ERROR", paint), sentence.for_terminal());
         }
@@ -48,11 +39,6 @@ impl Report {
         }
         text + &paint.tone(if self.exit == 0 { Tone::Good } else { Tone::Head }, &summary.result().for_terminal()) + "\n"
     }
-}
-
-fn labelled(decision: Decision, label: &str, paint: Paint) -> String {
-    let tone = if matches!(decision, Decision::Fail | Decision::Error) { Tone::Bad } else { Tone::Unsure };
-    paint.tone(tone, label) + &INDENT[label.len()..]
 }
 
 fn entry(package: Scanned<'_>, label: &str, paint: Paint) -> String {
