@@ -15,6 +15,9 @@ const REASON_BYTES_MAX: usize = 300;
 /// The end of a longer reason that is kept. It says when the file passes, and what to do.
 const END_BYTES: usize = 120;
 
+/// The longest part of a word that is dropped beside the omission.
+const WORD_BYTES_MAX: usize = 20;
+
 /// Stands for the middle of a longer reason.
 const OMISSION: &str = " ... ";
 
@@ -63,7 +66,11 @@ fn plain(reason: &str) -> String {
     if text.len() <= REASON_BYTES_MAX {
         return text;
     }
-    [&text[..REASON_BYTES_MAX - OMISSION.len() - END_BYTES], OMISSION, &text[text.len() - END_BYTES..]].concat()
+    let (start, end) = (&text[..REASON_BYTES_MAX - OMISSION.len() - END_BYTES], &text[text.len() - END_BYTES..]);
+    // Each part loses the word that was cut, unless that is a long one such as a path.
+    let start = start.rsplit_once(' ').filter(|(_, cut)| cut.len() <= WORD_BYTES_MAX).map_or(start, |(words, _)| words.trim_end());
+    let end = end.split_once(' ').filter(|(cut, _)| cut.len() <= WORD_BYTES_MAX).map_or(end, |(_, words)| words);
+    [start, OMISSION, end].concat()
 }
 
 #[cfg(test)]
@@ -77,6 +84,7 @@ mod tests {
         let phrase = response.extensions().get::<ReasonPhrase>().map(|phrase| phrase.as_bytes().to_vec());
         assert_eq!(phrase.as_deref(), Some(&b"quorate: not the published?file: ?"[..]));
         assert_eq!(plain(&"x".repeat(1000)).len(), REASON_BYTES_MAX);
+        assert!(plain(&"published ".repeat(100)).contains(" published ... published "));
         assert!(plain(&format!("{}; it waits until tomorrow", "é".repeat(1000))).ends_with("; it waits until tomorrow"));
     }
 }
