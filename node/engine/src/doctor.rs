@@ -108,7 +108,7 @@ pub fn render_for(task: &str, findings: &[Finding]) -> String {
         let _ = match &finding.found {
             Ok(found) => writeln!(text, "ok       {:<13} {found}", finding.need),
             Err(wrong) => {
-                let mark = if finding.weight == Weight::Required { "missing" } else { "without" };
+                let mark = if finding.weight == Weight::Required { "missing" } else { "warning" };
                 writeln!(text, "{mark}  {:<13} {wrong}\n         {:<13} {}", finding.need, "", finding.why)
             }
         };
@@ -313,7 +313,7 @@ mod tests {
         let finding = Finding { weight: Weight::Optional, install: Some("get it".into()), ..missing };
         assert!(is_ready(std::slice::from_ref(&finding)));
         let text = render_human(&[finding]);
-        assert!(text.contains("without  mmdebstrap") && text.ends_with("run:\n  get it\n"), "{text}");
+        assert!(text.contains("warning  mmdebstrap") && text.ends_with("run:\n  get it\n"), "{text}");
     }
 
     #[test]

@@ -233,14 +233,11 @@ fn describe(text: &mut String, file: &StateFile, scope: &[String]) -> std::fmt::
     for line in scope {
         writeln!(text, "         {line}")?;
     }
-    let cursor = state.position.as_ref().map_or_else(|| "none".to_owned(), |position| format!("{:.40}", position.token));
-    writeln!(
-        text,
-        "         cursor {cursor}, since {}; {} files queued, {} packages postponed",
-        state.began.to_minute(),
-        state.queued,
-        state.owed.len()
-    )?;
+    let (queued, postponed) = (count(usize::try_from(state.queued).unwrap_or(usize::MAX), "file"), count(state.owed.len(), "package"));
+    writeln!(text, "         since {}: {queued} queued, {postponed} postponed", state.began.to_minute())?;
+    if let Some(position) = &state.position {
+        writeln!(text, "         position in the feed: {:.40}", position.token)?;
+    }
     writeln!(text, "         last poll {}, last without a problem {}", time(state.polled_at), time(state.succeeded_at))?;
     if let Some(problem) = &state.problem {
         let hold = problem.not_before.map_or_else(String::new, |at| format!("; not before {}", at.to_next_minute()));

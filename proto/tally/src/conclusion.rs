@@ -177,8 +177,8 @@ impl Caveat {
         match self {
             Self::OffBranch => "its commit is on no default or release branch",
             Self::TooDifferent => "its rebuild differs too widely to let it pass by age",
-            Self::Accused => "a vote against it holds it back at any age",
-            Self::BadRelease => "its release is held back at any age",
+            Self::Accused => "an operator voted against its release, so it does not pass by age",
+            Self::BadRelease => "another file of its release is flagged, so it does not pass by age",
         }
     }
 }

@@ -118,7 +118,7 @@ fn reason(assessor: Assessor<'_>, result: ResultView<'_>, state: State, approval
     let is_in_grace = result.account.is_some_and(has_grace_time) && grace_end.is_some_and(|end| result.finished_at < end);
     let accuses = result.account.is_some_and(|account| account.conclusion.accuses());
     match (state, result.outcome) {
-        (State::Explained, _) => format!("{headline}. Approved by vouch {}", approvals.join(", ")),
+        (State::Explained, _) => format!("{headline}. It has the approval {}", approvals.join(", ")),
         (State::Suspect, _) if is_in_grace => format!("{headline}. It is only minutes old, so its commit may still be pushed"),
         (State::Suspect, Outcome::Different { differences, .. }) if !accuses => {
             let difference = format!("its rebuild differs in {}", differing_files(differences));

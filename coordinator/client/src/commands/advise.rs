@@ -195,7 +195,7 @@ impl<'a> Draft<'a> {
         let mut text = format!("advisory {}\n", plain(&self.args.id));
         line(&mut text, "reason", &plain(&self.args.reason));
         line(&mut text, "signer", &self.signer.to_string());
-        line(&mut text, "question", &plain(&self.list.question));
+        line(&mut text, "criteria", &plain(&self.list.question));
         line(&mut text, "files", &self.files());
         for affected in self.list.artifacts.iter().take(SHOWN_MAX) {
             let artifact = &affected.artifact;

@@ -93,7 +93,7 @@ fn everything_that_a_question_finds_is_declared_and_taken_back_in_one_step() {
     let key = key_file(&network, 60);
     let shown = advise(&network, &key, &[]);
     assert_eq!((shown.code, shown.stdout.as_str()), (2, ""), "{}", shown.stderr);
-    for said in ["question     tool flit-core", "condemned-1.0-py3-none-any.whl", "nothing was sent, because nobody agreed: `--yes` sends"]
+    for said in ["criteria     tool flit-core", "condemned-1.0-py3-none-any.whl", "nothing was sent, because nobody agreed: `--yes` sends"]
     {
         assert!(shown.stderr.contains(said), "{said}: {}", shown.stderr);
     }

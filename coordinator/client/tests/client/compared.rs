@@ -162,7 +162,7 @@ fn the_gate_passes_compared_files_only_if_the_policy_accepts_them() {
         ("flagged", OLD, Some("operator-2 compared flagged-1.0-py3-none-any.whl with its source and flagged it")),
         ("alone", YOUNG, Some("passes from 2099-01-15")),
         ("unhashedswap", YOUNG, Some("not the file that others got from the registry")),
-        ("accused", YOUNG, Some("a vote against it")),
+        ("accused", YOUNG, Some("voted against its release")),
         ("advised", YOUNG, Some("advisory TEAM-9")),
     ];
     let registry = registry(&cases.map(|(name, published, _)| (name, published)));

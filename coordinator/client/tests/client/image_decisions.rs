@@ -50,7 +50,7 @@ fn an_accused_package_is_held_also_if_its_files_were_not_compared() {
     let mut shelf = Shelf::default();
     let images = ["accused", "unknown"].map(|name| shelf.push(&network.world, name, installed(name)));
     let lines = Webhook::start(&network.world, &shelf.serve(), &["--server", &network.server]).validate(&images);
-    assert_decided(&lines[0], "hold", "a vote against it");
+    assert_decided(&lines[0], "hold", "voted against its release");
     assert_decided(&lines[1], "warn", "its files were not compared");
 }
 

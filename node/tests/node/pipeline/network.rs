@@ -160,7 +160,7 @@ async fn invitations_and_one_watch_list_are_all_that_a_network_needs() {
         start(&machine, "quorate-coordinator", "c", &format!("setup {places} --tls-certificate server.pem --tls-key server.key"));
     ready(&machine, "c").await;
     let mut nodes = vec![Ending(network.join("alpha").await)];
-    logged(&machine, "alpha", "without  work          this node has nothing to do").await;
+    logged(&machine, "alpha", "warning  work          this node has nothing to do").await;
     let (code, said) = network.consumer("policy init").await;
     assert!(code == Some(0) && said.contains("the threshold is 1") && read(&machine, "consumer.toml").contains("\n[log]\n"), "{said}");
     for name in ["bravo", "charlie"] {

@@ -216,11 +216,11 @@ async fn doctor_names_each_registry_or_what_to_do_for_it() {
     let said = String::from_utf8(doctor.output().await.unwrap().stdout).unwrap();
     for line in [
         "ok       Python index  https://registry.example/simple",
-        "without  npm registry  no address is known: install npm, or set `registry.npm.index_url`",
-        "without  cargo index   no address is known: install cargo 1.68 or later",
+        "warning  npm registry  no address is known: install npm, or set `registry.npm.index_url`",
+        "warning  cargo index   no address is known: install cargo 1.68 or later",
         "ok       Debian mirror https://registry.example/debian",
-        "without  Go proxy      no address is known: install Go",
-        "without  Maven mirror  no address is known: install Maven, or set `registry.maven.index_url`",
+        "warning  Go proxy      no address is known: install Go",
+        "warning  Maven mirror  no address is known: install Maven, or set `registry.maven.index_url`",
     ] {
         assert!(said.contains(line), "{line}: {said}");
     }

@@ -37,7 +37,7 @@ pub enum ReadError {
         signed_at: Timestamp,
     },
     /// The reader has already seen a newer file of this publisher.
-    #[error("`{FILE_NAME}` is dated {}, which is older than the file of {} that was already seen", signed_at.to_minute(), seen.to_minute())]
+    #[error("`{FILE_NAME}` is older than the file of {} that was already seen", seen.to_minute())]
     Older {
         /// The time in the file.
         signed_at: Timestamp,

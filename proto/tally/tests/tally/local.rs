@@ -281,7 +281,7 @@ fn only_the_vouches_of_the_users_policy_have_an_effect() {
         format!("[[package_vouch]]\nid = \"V-1\"\npackage = \"pkg:pypi/click\"\ndigest = \"{}\"\nreason = \"read\"\n", click().digest);
     let approved = scan(&accused, &User::with_rules("", &entry).policy, &[], now());
     assert_eq!(approved.state, State::Explained);
-    assert!(approved.reason.ends_with("New since 1.0.0: click/extra.py. Approved by vouch V-1"), "{}", approved.reason);
+    assert!(approved.reason.ends_with("New since 1.0.0: click/extra.py. It has the approval V-1"), "{}", approved.reason);
 
     for (name, vouches) in vouch_cases(account::Conclusion::NoCommit) {
         assert_eq!(scan(&accused, &Policy::without_operators(), &vouches, now()), by_default, "a stranger's vouch: {name}");
