@@ -11,16 +11,8 @@ use serde_json::json;
 use crate::coverage::{Coverage, Missing, parse};
 use crate::earlier::Earlier;
 use crate::search::Found;
-use crate::unlocked::{change_of_settings, for_review, has_same_dependencies, listed};
+use crate::unlocked::{Unlocked, change_of_settings, for_review, has_same_dependencies, listed};
 use crate::{File, Origin};
-
-/// The result of comparing the manifests with their lock files.
-pub(crate) struct Outdated {
-    /// One item for each manifest that needs a review.
-    pub(crate) items: Vec<Item>,
-    /// The local dependencies without a lock file of their own, whose whole change concerns the projects that install them.
-    pub(crate) locked_elsewhere: BTreeSet<PathBuf>,
-}
 
 /// What lock files newly lack for one manifest.
 struct Lacking {
@@ -38,64 +30,58 @@ struct Lacking {
 #[derive(Default)]
 struct Findings(BTreeMap<PathBuf, Lacking>);
 
-impl Outdated {
-    /// Compares each manifest with its lock files. `changed` has the manifests, settings and lock files that differ from the revision.
-    pub(crate) fn of(folder: &Earlier, now: &Found, then: &Found, changed: &BTreeSet<&Path>, notes: &mut BTreeSet<String>) -> Self {
-        let open_then = |_: &File, path: &Path| folder.open(path);
-        let (coverage, earlier) = (Coverage::of(now, &File::open), LazyCell::new(|| Coverage::of(then, &open_then)));
-        // The search reports a manifest that no lock file covers, if its dependencies have changed.
-        let has_own_item =
-            |path: &Path| changed.contains(path) && now.files.iter().any(|file| file.path == path && !has_same_dependencies(file, folder));
-        let (mut items, mut findings, mut outside) = (Vec::new(), Findings::default(), BTreeSet::new());
-        for file @ File { path, .. } in &now.compared {
-            let Some((ecosystem, project)) = coverage.project_of(path) else { continue };
-            // A manifest that the lock file does not cover, such as an example's, counts only if another manifest installs it.
-            if path.parent() != Some(project) && now.files.iter().any(|file| file.path == *path) {
-                continue;
-            }
-            let has_change = changed.iter().any(|file| file.starts_with(project) || file.ends_with("pnpm-workspace.yaml"));
-            // The search does not see a change to a local dependency outside of its directory.
-            let may_have_change = path.parent() == Some(project) && coverage.may_lead_out(path);
-            let missing = if has_change || may_have_change { coverage.missing(path) } else { continue };
-            let at = |path: &Path| File { path: path.to_owned(), ..file.clone() };
-            for other in missing.linked.iter().filter(|other| other.components().any(|part| part == Component::ParentDir)) {
-                items.extend(change_of_settings(&at(other), folder));
-                outside.extend(other.canonicalize());
-            }
+/// Compares each manifest with its lock files. `changed` has the manifests, settings and lock files that differ from the revision.
+pub(crate) fn changes(folder: &Earlier, now: &Found, then: &Found, changed: &BTreeSet<&Path>, notes: &mut BTreeSet<String>) -> Unlocked {
+    let open_then = |_: &File, path: &Path| folder.open(path);
+    let (coverage, earlier) = (Coverage::of(now, &File::open), LazyCell::new(|| Coverage::of(then, &open_then)));
+    // The search reports a manifest that no lock file covers, if its dependencies have changed.
+    let has_own_item =
+        |path: &Path| changed.contains(path) && now.files.iter().any(|file| file.path == path && !has_same_dependencies(file, folder));
+    let (mut items, mut findings, mut outside) = (Vec::new(), Findings::default(), BTreeSet::new());
+    for file @ File { path, .. } in &now.compared {
+        let Some((ecosystem, project)) = coverage.project_of(path) else { continue };
+        // A manifest that the lock file does not cover, such as an example's, counts only if another manifest installs it.
+        if path.parent() != Some(project) && now.files.iter().any(|file| file.path == *path) {
+            continue;
+        }
+        let has_change = changed.iter().any(|file| file.starts_with(project) || file.ends_with("pnpm-workspace.yaml"));
+        // The search does not see a change to a local dependency outside of its directory.
+        let may_have_change = path.parent() == Some(project) && coverage.may_lead_out(path);
+        let missing = if has_change || may_have_change { coverage.missing(path) } else { continue };
+        let at = |path: &Path| File { path: path.to_owned(), ..file.clone() };
+        for other in missing.linked.iter().filter(|other| other.components().any(|part| part == Component::ParentDir)) {
+            items.extend(change_of_settings(&at(other), folder));
+            outside.extend(other.canonicalize());
+        }
 
-            let known = if missing.requirements.is_empty() && missing.unread.is_empty() { continue } else { earlier.missing(path) };
-            for other in missing.unread.iter().filter(|other| !has_own_item(other)).map(|other| at(other)) {
-                let is_same = folder.has_same(&other.path, &other.open(&other.path)) || has_same_dependencies(&other, folder);
-                if !(is_same && known.unread.contains(&other.path)) {
-                    findings.about(other, &missing);
-                }
-            }
-            let switched: Vec<_> = missing.switches.iter().filter(|(other, its)| known.switches.get(*other) != Some(its)).collect();
-            let all_switches = LazyCell::new(|| Digest::of(json!(missing.switches.values().collect::<Vec<_>>()).to_string().as_bytes()));
-            for requirement @ (member, declared) in &missing.requirements {
-                let (is_new, name) = (!known.requirements.contains(requirement), &declared.name);
-                if declared.is_feature_of_crate(ecosystem) {
-                    notes.extend((is_new && !changed.contains(project.join("Cargo.lock").as_path())).then(|| {
-                        format!(
-                            "a new feature of `{name}` may need crates that Cargo.lock lacks: build with `--locked`, which refuses them"
-                        )
-                    }));
-                } else if switched.iter().any(|(other, _)| *other != member) || ((is_new || !switched.is_empty()) && !has_own_item(member))
-                {
-                    let lacking = findings.about(at(member), &missing);
-                    lacking.names.insert(name.clone());
-                    lacking.has_new_name |= is_new;
-                    lacking.circumstances.extend([json!(declared).to_string(), all_switches.to_string()]);
-                }
+        let known = if missing.requirements.is_empty() && missing.unread.is_empty() { continue } else { earlier.missing(path) };
+        for other in missing.unread.iter().filter(|other| !has_own_item(other)).map(|other| at(other)) {
+            let is_same = folder.has_same(&other.path, &other.open(&other.path)) || has_same_dependencies(&other, folder);
+            if !(is_same && known.unread.contains(&other.path)) {
+                findings.about(other, &missing);
             }
         }
-        items.extend(findings.0.into_values().map(Lacking::into_item));
-        let is_installed = |file: &&File| {
-            matches!(file.origin, Origin::Unreadable(_)) && file.path.canonicalize().is_ok_and(|real| outside.contains(&real))
-        };
-        let locked_elsewhere = now.files.iter().filter(is_installed).filter(|file| !needs_own_lock(file, then, folder));
-        Self { items, locked_elsewhere: locked_elsewhere.map(|file| file.path.clone()).collect() }
+        let switched: Vec<_> = missing.switches.iter().filter(|(other, its)| known.switches.get(*other) != Some(its)).collect();
+        let all_switches = LazyCell::new(|| Digest::of(json!(missing.switches.values().collect::<Vec<_>>()).to_string().as_bytes()));
+        for requirement @ (member, declared) in &missing.requirements {
+            let (is_new, name) = (!known.requirements.contains(requirement), &declared.name);
+            if declared.is_feature_of_crate(ecosystem) {
+                notes.extend((is_new && !changed.contains(project.join("Cargo.lock").as_path())).then(|| {
+                    format!("a new feature of `{name}` may need crates that Cargo.lock lacks: build with `--locked`, which refuses them")
+                }));
+            } else if switched.iter().any(|(other, _)| *other != member) || ((is_new || !switched.is_empty()) && !has_own_item(member)) {
+                let lacking = findings.about(at(member), &missing);
+                lacking.names.insert(name.clone());
+                lacking.has_new_name |= is_new;
+                lacking.circumstances.extend([json!(declared).to_string(), all_switches.to_string()]);
+            }
+        }
     }
+    items.extend(findings.0.into_values().map(Lacking::into_item));
+    let is_installed =
+        |file: &&File| matches!(file.origin, Origin::Unreadable(_)) && file.path.canonicalize().is_ok_and(|real| outside.contains(&real));
+    let locked_elsewhere = now.files.iter().filter(is_installed).filter(|file| !needs_own_lock(file, then, folder));
+    Unlocked { items, locked_elsewhere: locked_elsewhere.map(|file| file.path.clone()).collect() }
 }
 
 /// Returns whether a local dependency newly leaves something unpinned that only its developers install, such as a test library.

@@ -13,12 +13,11 @@ use crate::coverage::{parse, requirement_files};
 use crate::earlier::Earlier;
 use crate::locks::script_of;
 use crate::names::{family, lock_family};
-use crate::outdated::Outdated;
 use crate::read::is_missing;
 use crate::removals::{Removal, loses_extras, may_need_less};
 use crate::search::Found;
 use crate::tracked::Tracked;
-use crate::{File, beyond};
+use crate::{File, beyond, outdated};
 
 /// The most keys or packages that a row names.
 const NAMED_MAX: usize = 5;
@@ -39,7 +38,7 @@ pub(crate) fn changes(folder: &Earlier, now: &Found, then: &Found, above: &[File
         |file: &File| if is_searched_lock(&file.path) { change_of_lock(file, folder) } else { change_of_settings(file, folder) };
     let mut items: Vec<_> = files.filter_map(change_of).collect();
     let changed = changed_files(folder, now, then);
-    let Outdated { items: outdated, locked_elsewhere } = Outdated::of(folder, now, then, &changed, notes);
+    let Unlocked { items: outdated, locked_elsewhere } = outdated::changes(folder, now, then, &changed, notes);
     let incomplete = [outdated, of_removals(folder, now, &changed, notes), beyond::workspaces(folder, now)].into_iter().flatten();
     for item in incomplete.chain(unlocked_scripts(now, then)).chain(orphaned_locks(folder, now)).chain(newly_excluded(now, then)) {
         if items.iter().all(|other| other.file != item.file) {
