@@ -89,8 +89,8 @@ fn of_hold(decided: &Decided<'_>, file: Option<&CheckedFile>) -> Option<String> 
         }
         RowState::NotLookedAt => "Nothing is known about it, so no option passes it. Scan again.",
         RowState::Unpinned => "Pin its version in a lock file, or skip the file with --exclude.",
-        RowState::NotRead if decided.acceptance.is_some() => "Correct it if it has a mistake, or review the change and accept it.",
-        RowState::NotRead => "Correct it, or skip the file with --exclude.",
+        RowState::NotRead if decided.acceptance.is_some() => "Fix the cause, or review the change and accept it.",
+        RowState::NotRead => "Fix the cause and scan again, or skip the file with --exclude.",
         _ if decided.lacks_rebuild => "With --require rebuilt, it cannot pass or be accepted until a rebuild verifies it.",
         RowState::Unknown | RowState::Partly => return None,
         _ => return Some(format!("{} {}", review_first(decided), end_of_hold(decided, file))),
