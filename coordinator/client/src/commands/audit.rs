@@ -88,7 +88,7 @@ pub(crate) struct Args {
     /// Check what this Python installs: 3.12, or an interpreter
     #[arg(long, value_name = "PYTHON", conflicts_with_all = ["against", "all_files"])]
     pub(crate) python: Option<String>,
-    /// Resolve hashes to files with pip's index, or with the given index
+    /// Resolve hashes to files with pip's index, or with the given index. With --since, also ask cargo's index what changed crates need
     #[arg(long, value_name = "URL", require_equals = true, conflicts_with = "against")]
     #[expect(clippy::option_option, reason = "clap's form of an option whose value may be left out")]
     pub(crate) ask_index: Option<Option<String>>,
@@ -167,7 +167,12 @@ impl Extension for Network<'_> {
 
 impl VerdictSource for Network<'_> {
     fn audit(&self) -> anyhow::Result<VerdictAudit<'_>> {
-        Ok(VerdictAudit { installed: installed_items(self.args)?, python: self.args.python.as_deref(), policy: self.verifier.policy() })
+        Ok(VerdictAudit {
+            installed: installed_items(self.args)?,
+            python: self.args.python.as_deref(),
+            policy: self.verifier.policy(),
+            asks_index: self.args.ask_index.is_some(),
+        })
     }
 
     fn look_up<'a>(&'a self, project: &'a SelectedProject) -> LocalBoxFuture<'a, anyhow::Result<Vec<Verdicts>>> {

@@ -1,8 +1,8 @@
 //! The project's own files: where its settings are found, and changes that no lock file shows.
 
-use quorate_tests::project::{Lock, Said, World, run};
+use quorate_tests::project::{Lock, Reply, Said, World, run};
 use quorate_tests::releases::{committed, git};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::{QUORATE, scan, scan_changes};
 
@@ -111,4 +111,34 @@ fn a_vendored_member_of_the_workspace_needs_the_lock_file() {
     committed(&world.path("project"), &[member, ("package.json", r#"{"workspaces": ["vendor/*"]}"#)], 1);
     let (code, screen, notes) = scan(&world, &[]);
     assert!(code == Some(3) && screen.contains(member.0), "{screen}{notes}");
+}
+
+#[test]
+fn the_index_decides_whether_a_new_feature_needs_a_crate_that_the_lock_file_lacks() {
+    let mut world = World::new(Lock::Cargo);
+    let pin = world.release("bravo", "1.0.0", 300);
+    let dependencies = json!([{ "name": "delta", "req": "^1", "optional": true }]);
+    let features = json!({ "plain": [], "more": ["dep:delta"] });
+    let line = json!({ "name": "bravo", "vers": "1.0.0", "cksum": pin.checksum, "deps": dependencies, "features": features });
+    world.server.set("cargo/br/av/bravo", Reply::Bytes(line.to_string().into()));
+    world.pin(&[pin]);
+    let manifest = |features: &str| format!("[dependencies]\nbravo = {{ version = '1', registry = 'own', features = [{features}] }}");
+    committed(&world.path("project"), &[("Cargo.toml", manifest("").as_str())], 1);
+    let expect = |features: &str, expected: i32, text: &str| {
+        world.write("project/Cargo.toml", &manifest(features));
+        let (code, screen, notes) = scan_changes(&world, &[]);
+        assert!(code == Some(expected) && screen.contains(text), "{features}: {screen}{notes}");
+    };
+    expect("'plain'", 0, "since HEAD");
+    expect("'more'", 3, "lacks a version of `delta` for `bravo`");
+    for status in [403, 404, 503] {
+        world.server.set("cargo/br/av/bravo", Reply::Status(status));
+        expect("'plain'", 3, "needs the registry's index");
+    }
+
+    let settings = format!("[[private]]\npackages = ['cargo:bravo']\nregistry = '{}/cargo/'\naction = 'skip'", world.server.url);
+    committed(&world.path("project"), &[("Cargo.toml", manifest("").as_str()), ("quorate.toml", &settings)], 1);
+    let requests = world.server.request_count();
+    expect("'plain'", 3, "switches on `bravo/plain`");
+    assert_eq!(world.server.request_count(), requests, "the name of a skipped crate is sent nowhere");
 }

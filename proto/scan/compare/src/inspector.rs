@@ -182,6 +182,12 @@ impl Inspector {
         self.pypi.listing(package).await.map_err(InspectError::list(package))
     }
 
+    /// Returns the line that a registry's index has for a version of a crate.
+    pub async fn crate_index_line(&self, package: &Purl) -> Result<String, InspectError> {
+        let package = &without_secret(package);
+        self.cargo.index_line(package).await.map_err(InspectError::list(package))
+    }
+
     /// Returns the version that a package manager would install if the user did not specify a version.
     pub async fn newest_version(&self, package: &Purl) -> Result<String, InspectError> {
         let package = &without_secret(package);

@@ -1,7 +1,7 @@
 //! Selects the packages that an audit judges.
 
 use quorate_lockfile::project::{Item, Project};
-use quorate_projects::{Changes, EarlierVersions, File, Search};
+use quorate_projects::{CargoChange, Changes, EarlierVersions, File, Search};
 use quorate_report::text::count;
 use quorate_report::{Report, Since};
 
@@ -31,6 +31,8 @@ pub struct Selection {
     pub comparison: Comparison,
     /// The actions that `--since` has left out, although a tag or branch that they lead to may have moved.
     pub unchanged_actions: Vec<Item>,
+    /// The cargo projects that have changed since the revision.
+    pub cargo_changes: Vec<CargoChange>,
 }
 
 /// The effect of `--since`, and of the paths that the project's settings exclude. Without them, its methods add nothing.
@@ -108,12 +110,19 @@ impl AuditOptions {
         let Project { items, notes } = installed.items.into_iter().chain(found.into_iter().flatten()).collect();
         // A workflow need not use any action.
         anyhow::ensure!(!items.is_empty() || excluded_files > 0 || files.iter().any(File::has_actions), "no file names a package");
-        Ok(Selection { items, notes, comparison: Comparison { excluded_files, ..Comparison::default() }, unchanged_actions: Vec::new() })
+        Ok(Selection {
+            items,
+            notes,
+            comparison: Comparison { excluded_files, ..Comparison::default() },
+            unchanged_actions: Vec::new(),
+            cargo_changes: Vec::new(),
+        })
     }
 
     fn changed(&self, revision: &str) -> anyhow::Result<Selection> {
-        let Changes { project: Project { items, mut notes }, left_out, unread, earlier, excluded, unchanged_actions, .. } =
-            self.search().changes(revision).map_err(|error| self.with_hint(error.into()))?;
+        let Changes {
+            project: Project { items, mut notes }, left_out, unread, earlier, excluded, unchanged_actions, cargo_changes, ..
+        } = self.search().changes(revision).map_err(|error| self.with_hint(error.into()))?;
         if !unread.is_empty() {
             let shown: Vec<_> = unread.iter().take(FILES_SHOWN_MAX).map(String::as_str).collect();
             let more = if unread.len() > shown.len() { ", …" } else { "" };
@@ -124,6 +133,12 @@ impl AuditOptions {
             ));
         }
         let since = Some(Since { revision: revision.to_owned(), left_out });
-        Ok(Selection { items, notes, comparison: Comparison { since, earlier, excluded_files: excluded }, unchanged_actions })
+        Ok(Selection {
+            items,
+            notes,
+            comparison: Comparison { since, earlier, excluded_files: excluded },
+            unchanged_actions,
+            cargo_changes,
+        })
     }
 }

@@ -1,4 +1,9 @@
-//! `Cargo.lock`, versions 1 to 4.
+//! Reads `Cargo.lock`, versions 1 to 4, and finds out whether a change makes cargo add crates to it.
+
+mod change;
+mod graph;
+mod resolution;
+mod summary;
 
 use std::collections::BTreeMap;
 
@@ -9,6 +14,10 @@ use crate::met::{Met, Parts};
 use crate::other_keys::OtherKeys;
 use crate::syntax::{Lines, check_version, from_toml};
 use crate::{Digest, Entry, Source};
+pub use change::{Change, Effect, Index, IndexAnswer};
+pub use graph::{LockGraph, Release};
+pub use resolution::{Crate, Gap, Workspace};
+pub use summary::{Located, Patch, Summary};
 
 #[derive(Deserialize)]
 struct Lock {
@@ -49,11 +58,19 @@ fn entry(package: &Package, metadata: &BTreeMap<String, String>) -> Result<Entry
     let digest = checksum.as_ref().or(old).filter(|hex| *hex != "<none>").map(|hex| Digest::pinned(hex)).transpose()?;
     let mut entry = Entry::new("cargo", name, Some(version)).with(digest.flatten());
     others.add_to(&mut entry);
-    Ok(match source.as_deref() {
+    Ok(with_source(entry, source.as_deref()))
+}
+
+fn with_source(entry: Entry, source: Option<&str>) -> Entry {
+    match source {
         None => entry.from(Source::Path, None),
-        // Cargo writes the public registry in this way, by whatever protocol it was asked.
-        Some(source) if source.trim_end_matches('/').ends_with("/crates.io-index") && !source.starts_with("git+") => entry.at(source),
         Some(source) if source.starts_with("git+") => entry.from(Source::Git, Some(source)),
+        Some(source) if is_public(source) => entry.at(source),
         Some(source) => entry.from(Source::OtherRegistry, Some(source)),
-    })
+    }
+}
+
+/// Cargo writes the public registry in this way, by whatever protocol it was asked.
+fn is_public(registry: &str) -> bool {
+    registry.trim_end_matches('/').ends_with("/crates.io-index")
 }

@@ -3,12 +3,14 @@
 //! Most clients replace an entry of the lock file that the manifest no longer allows, so a change to the manifest alone can install a
 //! release that no scan has seen. See `docs/reference/scan.md`, section "What counts as a change".
 //!
-//! Poetry's own ranges are not compared, because Poetry refuses an outdated lock file. Dynamic dependencies are compared only if setuptools
-//! reads them from a file. For the others, a change to their settings is reported, but a change to their code is not.
+//! Poetry's own ranges are not compared, because Poetry refuses an outdated lock file. A crate's requirements are compared in
+//! [`crate::cargo`], because they depend on its features.
 
+mod builds;
 mod catalogs;
 mod coverage;
 mod local;
+mod recorded;
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -21,18 +23,19 @@ use serde_json::{Value, json};
 use crate::client_settings::is_settings_file;
 use crate::npm::{is_local, split};
 use crate::python::normal;
-use crate::syntax::{check_depth, from_json, from_toml, from_yaml, members};
+use crate::syntax::{check_depth, from_json, from_toml, from_yaml, members, strings};
+pub use builds::literal_requirements;
 pub use catalogs::Catalogs;
 pub use coverage::{Locked, OwnPackages, Place, is_lock_of_uv};
+pub use local::Switches;
 
-const CARGO_TABLES: [&str; 5] = ["dependencies", "dev-dependencies", "build-dependencies", "dev_dependencies", "build_dependencies"];
 /// The longest marker that is evaluated, because the work can grow exponentially with its length.
 const MARKER_BYTES_MAX: usize = 200;
-/// The keys with which cargo, uv and Poetry name a repository or a file.
+/// The keys with which uv and Poetry name a repository or a file.
 const PLACE_KEYS: [&str; 5] = ["git", "url", "rev", "tag", "branch"];
 /// Parts of the keys below which a manifest may say what is installed.
-const DEPENDENCY_KEYS: [&str; 9] =
-    ["ependenc", "overrides", "resolutions", "patch", "sources", "requires", "packageManager", "workspaces", "catalog"];
+const DEPENDENCY_KEYS: [&str; 10] =
+    ["ependenc", "overrides", "resolutions", "patch", "sources", "requires", "packageManager", "workspaces", "catalog", "extras"];
 
 /// A `package.json`, `bower.json`, `Cargo.toml` or `pyproject.toml`, a Python script, or the settings of pnpm, Yarn or uv.
 #[derive(Clone, Debug)]
@@ -63,8 +66,11 @@ enum Role {
     Peer,
     /// It applies only if something else installs the package, as an override does.
     Conditional,
-    /// A feature of a crate or an extra of a Python package, which may need further packages.
-    Feature(String),
+    /// One way in which a Python package is used, which may need further packages. An empty marker stands for all platforms.
+    Use {
+        extra: Option<String>,
+        marker: String,
+    },
 }
 
 impl Manifest {
@@ -85,13 +91,8 @@ impl Manifest {
         Some(Self { kind, document, is_yaml: file_name.ends_with("ml") && kind == PackageType::Npm })
     }
 
-    /// Returns the manifest of a Python package whose dependencies are the lines of a file. Includes and hashes are left out.
-    pub fn of_requirements(text: &str) -> Self {
-        let lines = text.lines().map(|line| line.split('#').next().unwrap_or_default().trim());
-        let lines: Vec<_> = lines
-            .filter(|line| !line.is_empty() && !["-r", "--requirement", "--hash"].iter().any(|option| line.starts_with(option)))
-            .collect();
-        Self { kind: PackageType::Pypi, document: json!({ "project": { "dependencies": lines } }), is_yaml: false }
+    pub(crate) const fn document(&self) -> &Value {
+        &self.document
     }
 
     /// Returns the ecosystem of the manifest.
@@ -117,39 +118,18 @@ impl Manifest {
         self.has_dependencies_of(other) && settings.iter().all(|key| self.document.pointer(key) == other.document.pointer(key))
     }
 
-    /// Lists what the manifest asks for, apart from the project's own directories.
+    /// Lists what a JavaScript or Python manifest asks for, apart from the project's own directories.
     pub fn declared(&self) -> BTreeSet<Declared> {
         match self.kind {
             PackageType::Npm => self.of_npm(),
-            PackageType::Cargo => self.of_cargo(),
             _ => self.of_python(),
         }
-    }
-
-    /// Lists the local directories whose packages are installed together with this one, as patterns relative to the manifest.
-    pub fn local_patterns(&self) -> Vec<&str> {
-        let tables = ["/dependencies", "/devDependencies", "/optionalDependencies", "/workspace/dependencies", "/tool/uv/sources"];
-        let paths = tables.into_iter().flat_map(|table| self.members(table)).filter_map(|(_, how)| match how.as_str() {
-            Some(spec) => spec.strip_prefix("file:").or(spec.starts_with("./").then_some(spec)),
-            None => how["path"].as_str(),
-        });
-        self.member_patterns().chain(paths).collect()
     }
 
     /// Lists the members of the manifest's workspace, as patterns relative to the manifest.
     pub fn member_patterns(&self) -> impl Iterator<Item = &str> {
         let lists = ["/workspaces", "/workspaces/packages", "/packages", "/workspace/members", "/tool/uv/workspace/members"];
         lists.into_iter().filter_map(|list| self.document.pointer(list)?.as_array()).flatten().filter_map(Value::as_str)
-    }
-
-    /// Lists the files from which setuptools reads the dependencies of a `pyproject.toml`, relative to that manifest.
-    pub fn requirement_files(&self) -> Vec<&str> {
-        let dynamic = &self.document["tool"]["setuptools"]["dynamic"];
-        let tables = members(&dynamic["optional-dependencies"]).map(|(_, table)| table).chain([&dynamic["dependencies"]]);
-        tables
-            .flat_map(|table| table["file"].as_array().map_or(std::slice::from_ref(&table["file"]), Vec::as_slice))
-            .filter_map(Value::as_str)
-            .collect()
     }
 
     /// Lists the packages whose versions the manifest overrides.
@@ -191,41 +171,16 @@ impl Manifest {
         all
     }
 
-    fn of_cargo(&self) -> BTreeSet<Declared> {
-        let roots = self.members("/target").map(|(_, target)| target).chain([&self.document]);
-        let own = roots.flat_map(|root| CARGO_TABLES.map(|table| &root[table])).flat_map(members).map(|member| (member, Role::Plain));
-        let shared = self.members("/workspace/dependencies").chain(self.members("/patch").flat_map(|(_, table)| members(table)));
-        let mut all = BTreeSet::new();
-        for ((key, how), role) in own.chain(shared.map(|member| (member, Role::Conditional))).filter(|((_, how), _)| how["path"].is_null())
-        {
-            let name = how["package"].as_str().unwrap_or(key);
-            let range = how.as_str().or(how["version"].as_str()).map(|range| Declared::within(name, range));
-            all.extend(range.into_iter().chain(places(name, how)).map(|declared| Declared { role: role.clone(), ..declared }));
-            all.extend(
-                how["features"].as_array().into_iter().flatten().filter_map(|feature| Some(Declared::of_feature(name, feature.as_str()?))),
-            );
-        }
-        all
-    }
-
     /// Poetry's own ranges are left out, because Poetry refuses a lock file that is older than they are.
     fn of_python(&self) -> BTreeSet<Declared> {
-        let groups = ["/project/optional-dependencies", "/dependency-groups", "/tool/pdm/dev-dependencies"];
-        let groups = groups.into_iter().flat_map(|table| self.members(table)).map(|(_, list)| list);
-        let lists = ["/project/dependencies", "/tool/uv/dev-dependencies"];
-        let lists = lists.into_iter().filter_map(|list| self.document.pointer(list)).chain(groups).filter_map(Value::as_array);
         let mut all: BTreeSet<_> =
-            lists.flatten().filter_map(Value::as_str).filter(|line| self.may_apply(line)).flat_map(Declared::of_requirement).collect();
-        for key in self.dynamic_keys().filter(|key| self.document["tool"]["setuptools"]["dynamic"].get(key).is_none()) {
-            // A build computes them, so no lock file covers them, and any change of the build's settings counts.
-            all.insert(Declared::at(
-                &format!("dynamic {key}"),
-                &json!([self.document["tool"]["hatch"]["metadata"], self.document["tool"]["pdm"]["build"]]).to_string(),
-            ));
-        }
+            self.requirement_lines().filter(|line| self.may_apply(line)).flat_map(Declared::of_requirement).collect();
         for list in ["/tool/uv/override-dependencies", "/tool/uv/constraint-dependencies"] {
             let lines = self.document.pointer(list).and_then(Value::as_array).into_iter().flatten().filter_map(Value::as_str);
-            all.extend(lines.flat_map(Declared::of_requirement).map(|declared| Declared { role: Role::Conditional, ..declared }));
+            let declared = lines.flat_map(Declared::of_requirement).filter(|declared| !declared.is_of_platforms());
+            all.extend(
+                declared.map(|declared| if declared.is_use() { declared } else { Declared { role: Role::Conditional, ..declared } }),
+            );
         }
         for (name, how) in self.members("/tool/uv/sources").chain(self.members("/tool/poetry/dependencies")) {
             all.extend(how.as_array().map_or(std::slice::from_ref(how), Vec::as_slice).iter().flat_map(|how| places(name, how)));
@@ -233,10 +188,11 @@ impl Manifest {
         all
     }
 
-    /// Lists the kinds of dependencies that a Python package's build computes.
-    fn dynamic_keys(&self) -> impl Iterator<Item = &str> {
-        let keys = self.document["project"]["dynamic"].as_array().into_iter().flatten().filter_map(Value::as_str);
-        keys.filter(|key| key.ends_with("dependencies"))
+    fn requirement_lines(&self) -> impl Iterator<Item = &str> {
+        let groups = ["/project/optional-dependencies", "/dependency-groups", "/tool/pdm/dev-dependencies"];
+        let groups = groups.into_iter().flat_map(|table| self.members(table)).map(|(_, list)| list);
+        let lists = ["/project/dependencies", "/tool/uv/dev-dependencies"];
+        lists.into_iter().filter_map(|list| self.document.pointer(list)).chain(groups).flat_map(strings)
     }
 
     /// Returns whether the marker of a requirement can be true for a version of Python and an environment that the project supports.
@@ -254,10 +210,9 @@ impl Manifest {
         marker.and_then(with_supported).is_none_or(|marker| !marker.is_false())
     }
 
-    /// Returns whether the manifest tells cargo, uv or Poetry to take a package from a local directory in place of the registry.
+    /// Returns whether the manifest tells uv or Poetry to take a package from a local directory in place of the registry.
     fn has_local_source_of(&self, name: &str) -> bool {
-        let patches = self.members("/patch").flat_map(|(_, table)| members(table));
-        let mut sources = patches.chain(self.members("/tool/uv/sources")).chain(self.members("/tool/poetry/dependencies"));
+        let mut sources = self.members("/tool/uv/sources").chain(self.members("/tool/poetry/dependencies"));
         let is_unconditional = |how: &Value| ["marker", "markers", "extra", "group"].iter().all(|key| how[key].is_null());
         sources
             .any(|(key, how)| normal(key) == normal(name) && (how["path"].is_string() || how["workspace"] == true) && is_unconditional(how))
@@ -269,13 +224,23 @@ impl Manifest {
 }
 
 impl Declared {
-    /// Returns whether this is a feature of a crate. No lock file says whether it has the crates that a feature needs.
-    pub fn is_feature_of_crate(&self, kind: PackageType) -> bool {
-        kind == PackageType::Cargo && matches!(self.role, Role::Feature(_))
+    /// Returns whether this is about the extras or platforms with which a package is used, and not about its version.
+    pub const fn is_use(&self) -> bool {
+        matches!(self.role, Role::Use { .. })
     }
 
-    fn of_feature(name: &str, feature: &str) -> Self {
-        Self { role: Role::Feature(feature.to_owned()), ..Self::within(name, "") }
+    /// Returns whether this is only about the platforms on which a package is used.
+    pub const fn is_of_platforms(&self) -> bool {
+        matches!(self.role, Role::Use { extra: None, .. })
+    }
+
+    /// Returns the package's name, followed by the extra if this is about one.
+    pub fn label(&self) -> String {
+        if let Role::Use { extra: Some(extra), .. } = &self.role { format!("{}[{extra}]", self.name) } else { self.name.clone() }
+    }
+
+    fn of_use(name: &str, extra: Option<&str>, marker: &str) -> Self {
+        Self { role: Role::Use { extra: extra.map(normal), marker: marker.trim().to_owned() }, ..Self::within(name, "") }
     }
 
     fn within(name: &str, range: &str) -> Self {
@@ -321,15 +286,16 @@ impl Declared {
 
     /// Reads a requirement such as `name[extra]>=1; marker` or `name @ git+URL@revision`.
     fn of_requirement(line: &str) -> Vec<Self> {
-        let line = line.split(';').next().unwrap_or_default().trim();
+        let (line, marker) = line.split_once(';').unwrap_or((line, ""));
         let (name, rest) = split_requirement(line);
         let (extras, rest) = rest.trim_start().strip_prefix('[').and_then(|extras| extras.split_once(']')).unwrap_or(("", rest));
         let mut all = match rest.trim().strip_prefix('@').map(str::trim) {
-            _ if line.contains("file:") => return Vec::new(),
+            _ if local::path_in(line).is_some() => Vec::new(),
             Some(url) => url.trim_start_matches("git+").split(['@', '#']).take(2).map(|part| Self::at(name, part)).collect(),
             None => vec![Self::within(name, rest.trim().trim_matches(['(', ')']))],
         };
-        all.extend(extras.split(',').map(str::trim).filter(|extra| !extra.is_empty()).map(|extra| Self::of_feature(name, &normal(extra))));
+        let extras = extras.split(',').map(str::trim).filter(|extra| !extra.is_empty());
+        all.extend(extras.map(Some).chain([None]).map(|extra| Self::of_use(name, extra, marker)));
         all
     }
 }

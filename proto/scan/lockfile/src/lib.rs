@@ -8,7 +8,7 @@
 
 pub mod actions;
 mod address;
-mod cargo;
+pub mod cargo;
 mod change;
 pub mod client_settings;
 mod cyclonedx;

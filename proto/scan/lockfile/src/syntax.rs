@@ -142,3 +142,8 @@ pub(crate) fn check_version(key: &str, version: Option<impl fmt::Display>, newes
 pub(crate) fn members(table: &serde_json::Value) -> impl Iterator<Item = (&String, &serde_json::Value)> {
     table.as_object().into_iter().flatten()
 }
+
+/// Lists the strings of an array. A single string counts as an array of one.
+pub(crate) fn strings(value: &serde_json::Value) -> impl Iterator<Item = &str> {
+    value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice).iter().filter_map(serde_json::Value::as_str)
+}

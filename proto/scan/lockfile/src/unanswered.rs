@@ -6,8 +6,9 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
+use crate::cargo::LockGraph;
 use crate::npm::{is_in_range, is_local, split};
-use crate::syntax::{check_depth, from_json, from_toml, from_yaml, members};
+use crate::syntax::{check_depth, from_json, from_yaml, members};
 
 /// A dependency of a locked package.
 #[derive(Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -33,7 +34,7 @@ pub fn unanswered(file_name: &str, text: &str) -> BTreeSet<Request> {
         "pnpm-lock.yaml" => documents().iter().flat_map(of_pnpm).collect(),
         "bun.lock" => documents().iter().flat_map(of_bun).collect(),
         "yarn.lock" if text.contains("__metadata") => documents().iter().flat_map(of_yarn).collect(),
-        "Cargo.lock" => of_cargo(&from_toml(text).unwrap_or_default()),
+        "Cargo.lock" => LockGraph::parse(text).1.into_iter().map(|(name, range)| Request { name, range, ..Request::default() }).collect(),
         "yarn.lock" => BTreeSet::new(),
         _ => of_npm(&npm_document(text)),
     }
@@ -101,19 +102,6 @@ fn of_bun(lock: &Value) -> Vec<Request> {
         }
     }
     found
-}
-
-/// Cargo writes a dependency as `NAME`, and adds the version and the source only if the name is ambiguous.
-fn of_cargo(lock: &Value) -> BTreeSet<Request> {
-    let packages = lock["package"].as_array().map(Vec::as_slice).unwrap_or_default();
-    let releases = packages.iter().filter_map(|package| package["name"].as_str().zip(package["version"].as_str()));
-    let answers: BTreeSet<_> = releases.flat_map(|(name, version)| [(name, version), (name, "")]).collect();
-    let unanswered = |dependency: &Value| {
-        let mut words = dependency.as_str()?.split(' ');
-        let (name, version) = (words.next()?, words.next().unwrap_or_default());
-        (!answers.contains(&(name, version))).then(|| Request { name: name.to_owned(), range: version.to_owned(), ..Request::default() })
-    };
-    packages.iter().filter_map(|package| package["dependencies"].as_array()).flatten().filter_map(unanswered).collect()
 }
 
 fn of_yarn(lock: &Value) -> Vec<Request> {

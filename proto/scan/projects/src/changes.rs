@@ -10,14 +10,16 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
+use quorate_lockfile::cargo::Index;
 use quorate_lockfile::project::{Item, Open, Project, ProjectError};
 use quorate_lockfile::release::unqualified;
 use quorate_lockfile::{EarlierOrigins, Entry, Source, patches};
 
 use crate::earlier::{Earlier, Revision};
 use crate::names::{Kind, kind};
+use crate::review::{States, has_same_dependencies};
 use crate::search::{Search, SearchError};
-use crate::{Error, File, Origin, unlocked};
+use crate::{CargoChange, Error, File, Origin, unlocked};
 
 /// The difference between the working tree and a revision.
 #[derive(Debug)]
@@ -35,6 +37,8 @@ pub struct Changes {
     pub excluded: usize,
     /// The actions among the packages that are left out. Their tags can move, and so can those of the actions that they use.
     pub unchanged_actions: Vec<Item>,
+    /// The changed cargo projects, whose findings the registries' indexes can make exact.
+    pub cargo_changes: Vec<CargoChange>,
 }
 
 /// The versions that packages had at a revision.
@@ -70,6 +74,7 @@ struct Comparison {
     /// A file that can open each file of the `candidates`, by that file's path.
     openers: HashMap<String, Rc<File>>,
     unchanged_actions: Vec<Item>,
+    cargo_changes: Vec<CargoChange>,
     notes: BTreeSet<String>,
     excluded: usize,
 }
@@ -99,8 +104,10 @@ impl Search<'_> {
             }
             let above = unlocked::settings_above(&folder).into_iter().filter(|path| !root.leaves_out(path));
             let above = above.map(|path| File { sparse: now.sparse.clone(), ..root.file_at(path) });
-            let unlocked = unlocked::changes(&folder, &now, &then, &above.collect::<Vec<_>>(), &mut comparison.notes);
+            let states = States { folder: &folder, now: &now, then: &then };
+            let unlocked = unlocked::changes(states, &above.collect::<Vec<_>>(), &mut comparison.notes);
             comparison.unlocked.extend(unlocked.items);
+            comparison.cargo_changes.extend(unlocked.cargo_changes);
             now.files.retain(|file| !unlocked.locked_elsewhere.contains(&file.path));
             for (path, _) in now.absent_submodules.iter().filter(|(path, commit)| !folder.has_submodule_at(path, commit)) {
                 let name = path.strip_prefix(folder.top().path()).unwrap_or(path).display();
@@ -124,7 +131,7 @@ impl Comparison {
                 is_same.set(is_same.get() && folder.has_same(path, &content));
                 content
             };
-            if matches!(file.origin, Origin::Unreadable(_)) && !unlocked::has_same_dependencies(file, folder) {
+            if matches!(file.origin, Origin::Unreadable(_)) && !has_same_dependencies(file, folder) {
                 // Nothing reads it, but it must be compared.
                 let _ = open(&file.path);
             }
@@ -214,9 +221,13 @@ impl Comparison {
             let digest = digests.entry(file.clone()).or_insert_with(|| self.openers.get(file)?.digest_of(Path::new(file)));
             entry.make_reviewable(*digest);
         }
+        for provisional in self.cargo_changes.iter().map(|change| change.findings(&Index::new())) {
+            self.unlocked.extend(provisional.items);
+            notes.extend(provisional.notes);
+        }
         let project = Project { notes: notes.into_iter().collect(), ..changed.into_iter().chain(self.unlocked).collect() };
-        let Self { left_out, unread, excluded, unchanged_actions, .. } = self;
-        Changes { project, left_out: left_out.len(), unread, earlier: versions, excluded, unchanged_actions }
+        let Self { left_out, unread, excluded, unchanged_actions, cargo_changes, .. } = self;
+        Changes { project, left_out: left_out.len(), unread, earlier: versions, excluded, unchanged_actions, cargo_changes }
     }
 }
 

@@ -91,6 +91,11 @@ impl Checkout {
         files
     }
 
+    pub(crate) fn all_files(&self) -> Result<Vec<PathBuf>, GitError> {
+        let names = run(&self.top, &["ls-tree", "-r", "-z", "--name-only", &self.tree], MissingObjects::Download)?;
+        Ok(String::from_utf8_lossy(&names).split_terminator('\0').map(|name| self.top.join(name)).collect())
+    }
+
     /// Reads the file with this absolute path. Links are followed as they were at the revision.
     pub(crate) fn read(&self, path: &Path) -> io::Result<Blob> {
         let inner = path.strip_prefix(&self.top).ok().filter(|inner| inner.components().next() != Some(Component::ParentDir));

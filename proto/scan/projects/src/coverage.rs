@@ -1,19 +1,18 @@
-//! Finds what the manifests of a project declare and its lock files lack, in the working tree or at a revision.
+//! Finds what the manifests of a JavaScript or Python project declare and its lock files lack, in the working tree or at a revision.
 
 use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::{Path, PathBuf};
 
-use quorate_lockfile::declared::{Catalogs, Declared, Locked, Manifest, OwnPackages, Place, is_script};
+use quorate_lockfile::declared::{Catalogs, Declared, Locked, Manifest, OwnPackages, Place, Switches, is_script};
 use quorate_lockfile::decode;
 use quorate_proto::PackageType;
-use serde_json::Value;
 
-use crate::exclusion::matcher;
-use crate::linked::{self, Linked};
+use crate::directories::matching;
+use crate::linked::Linked;
 use crate::locks::{project_of, script_of};
-use crate::manifest::mentions;
+use crate::manifest::{mentions, read_manifest};
 use crate::names::{self, Family, Kind, lock_family};
 use crate::search::Found;
 use crate::{File, Origin};
@@ -25,8 +24,6 @@ type Opener<'a> = &'a dyn Fn(&File, &Path) -> io::Result<Vec<u8>>;
 pub(crate) struct Coverage<'a> {
     open: Opener<'a>,
     manifests: BTreeMap<&'a Path, Manifest>,
-    /// What the files declare from which a manifest takes its dependencies.
-    included: BTreeMap<&'a Path, Vec<Declared>>,
     /// The catalogs, each with the file that defines them.
     catalogs: Vec<(&'a Path, Catalogs)>,
     locks: Vec<Lock<'a>>,
@@ -36,16 +33,14 @@ pub(crate) struct Coverage<'a> {
 /// What the lock files lack to install one manifest.
 #[derive(Default)]
 pub(crate) struct Missing {
-    /// The first of those lock files.
-    pub(crate) lock: PathBuf,
+    /// Those lock files. A finding names the first one.
+    pub(crate) locks: Vec<PathBuf>,
     /// Each requirement, with the manifest that declares it.
     pub(crate) requirements: BTreeSet<(PathBuf, Declared)>,
-    /// The [switches](Manifest::switches) of all manifests that are installed with it. A change to them can switch on such a requirement.
-    pub(crate) switches: BTreeMap<PathBuf, Value>,
-    /// The manifests of local dependencies that were read, apart from the members of the workspace.
-    pub(crate) linked: BTreeSet<PathBuf>,
-    /// The files of local dependencies whose requirements were not read.
-    pub(crate) unread: BTreeSet<PathBuf>,
+    /// The switches of all manifests that are installed with it.
+    pub(crate) switches: BTreeMap<PathBuf, Switches>,
+    /// Its local dependencies, apart from the members of the workspace.
+    pub(crate) linked: Linked,
 }
 
 /// A lock file, which is parsed when it is first needed.
@@ -57,8 +52,13 @@ struct Lock<'a> {
 
 impl<'a> Coverage<'a> {
     pub(crate) fn of(found: &'a Found, open: Opener<'a>) -> Self {
-        let parsed = |file: &'a File| Some((file.path.as_path(), parse(&file.path, &open(file, &file.path).ok()?)?));
-        let manifests: BTreeMap<_, _> = found.compared.iter().chain(&found.excluded_manifests).filter_map(parsed).collect();
+        let parsed = |file: &'a File| Some((file.path.as_path(), read_manifest(&file.path, &|path| open(file, path))?));
+        let mut manifests: BTreeMap<_, _> = found.compared.iter().chain(&found.excluded_manifests).filter_map(parsed).collect();
+        for file @ File { path, .. } in Self::files_of_pip(found) {
+            let levels = path.ancestors().skip(1).take_while(|directory| *directory != project_of(path)).count();
+            let manifest = open(file, path).ok().and_then(|bytes| Manifest::of_pip_directories(&decode(&bytes)?, levels));
+            manifests.extend(manifest.map(|manifest| (path.as_path(), manifest)));
+        }
         let mut own = BTreeMap::<_, OwnPackages>::new();
         for manifest in found.compared.iter().filter_map(|file| manifests.get(file.path.as_path())) {
             own.entry(family_of(manifest)).or_default().add(manifest);
@@ -69,29 +69,35 @@ impl<'a> Coverage<'a> {
             let family = lock_family(&file.path).filter(|_| file.origin == Origin::Found && !is_ignored_by_npm(&file.path))?;
             Some(Lock { file, family, contents: OnceCell::new() })
         };
-        let included = |file: &'a File| {
-            let paths = requirement_files(&file.path, manifests.get(file.path.as_path())?);
-            let texts: Vec<_> = paths.iter().filter_map(|path| decode(&open(file, path).ok()?)).collect();
-            Some((file.path.as_path(), texts.iter().flat_map(|text| Manifest::of_requirements(text).declared()).collect()))
-        };
-        let included = found.compared.iter().chain(&found.excluded_manifests).filter_map(included).collect();
         let catalogs = manifests.iter().filter_map(|(path, manifest)| Some((*path, Catalogs::of(manifest)?))).collect();
-        Self { open, manifests, included, catalogs, locks: found.files.iter().filter_map(lock).collect(), own }
+        Self { open, manifests, catalogs, locks: found.files.iter().filter_map(lock).collect(), own }
     }
 
-    /// Returns the ecosystem of a manifest, and the directory of its nearest lock file.
-    pub(crate) fn project_of<'p>(&self, path: &'p Path) -> Option<(PackageType, &'p Path)> {
-        let manifest = self.manifests.get(path)?;
-        let has_lock = |directory: &&Path| self.locks_of(path).any(|lock| project_of(&lock.file.path) == *directory);
-        Some((manifest.kind(), path.ancestors().find(has_lock)?))
+    /// Lists the requirements files. One that names local directories counts as a manifest too, because pip adds what they require.
+    pub(crate) fn files_of_pip(found: &Found) -> impl Iterator<Item = &File> {
+        found.files.iter().filter(|file| file.origin == Origin::Found && is_of_pip(&file.path))
     }
 
-    /// Returns whether the manifest at `path` may install others that are not below its directory.
-    pub(crate) fn may_lead_out(&self, path: &Path) -> bool {
-        self.manifests.get(path).is_some_and(|manifest| {
-            // The settings of cargo can name local directories too.
-            manifest.kind() == PackageType::Cargo || !manifest.local_patterns().is_empty() || !manifest.local_dependencies().is_empty()
-        })
+    pub(crate) fn manifest(&self, path: &Path) -> Option<&Manifest> {
+        self.manifests.get(path)
+    }
+
+    /// Returns the directory of the nearest lock file of a JavaScript or Python manifest.
+    pub(crate) fn project_of<'p>(&self, path: &'p Path) -> Option<&'p Path> {
+        self.manifests.get(path).filter(|manifest| manifest.kind() != PackageType::Cargo)?;
+        path.ancestors().find(|directory| self.locks_of(path).any(|lock| project_of(&lock.file.path) == *directory))
+    }
+
+    /// Returns whether an installation starts with the manifest at `path`.
+    pub(crate) fn is_root(&self, path: &Path) -> bool {
+        is_of_pip(path) || path.parent() == self.project_of(path)
+    }
+
+    /// Returns whether files that the search does not compare may add to the requirements of the manifest at `path`.
+    pub(crate) fn may_need_other_files(&self, path: &Path) -> bool {
+        let manifest = &self.manifests[path];
+        let installs_others = manifest.member_patterns().chain(manifest.local_dependencies()).next().is_some();
+        manifest.has_dynamic_requirements() || (installs_others && self.is_root(path))
     }
 
     /// Returns what is missing to install the manifest at `path`.
@@ -99,59 +105,92 @@ impl<'a> Coverage<'a> {
     /// The members of its workspace and its local dependencies count too, even if they are excluded from the scan or outside of it.
     pub(crate) fn missing(&self, path: &Path) -> Missing {
         let mut missing = Missing::default();
-        let (Some((&path, manifest)), Some((kind, nearest))) = (self.manifests.get_key_value(path), self.project_of(path)) else {
+        let (Some((&path, manifest)), Some(nearest)) = (self.manifests.get_key_value(path), self.project_of(path)) else {
             return missing;
         };
-        let contents = |lock: &'_ Lock<'a>| self.contents(lock, kind);
-        let mut locks: Vec<_> = self.locks_of(path).filter(|lock| path.starts_with(project_of(&lock.file.path))).collect();
-        // A lock file further up counts if it names the manifest's directory.
-        locks.retain(|lock| {
-            project_of(&lock.file.path) == nearest
-                || lock.member(path).is_some_and(|it| mentions(lock.contents.get_or_init(|| contents(lock)).text(), &it))
-        });
-        let Some(opener) = locks.first().map(|lock| lock.file) else { return missing };
-        let open = |path: &Path| (self.open)(opener, path);
+        let kind = manifest.kind();
+        let locks = self.locks_for(path, nearest);
         let members = self.installed_with(path).into_iter().filter(|member| member.starts_with(nearest));
-        let members: Vec<_> = members.map(|member| (member, linked::resolved(nearest, member, &self.manifests[member], &open))).collect();
-        // npm only links a directory outside of the project, and installs nothing for it.
-        let follows_links = path.parent() == Some(nearest) && !locks.iter().all(|lock| is_of_npm(&lock.file.path));
-        let Linked { manifests: linked, unread } = if follows_links { Linked::of(nearest, &members, &open) } else { Linked::default() };
-        missing = Missing { lock: opener.path.clone(), linked: linked.keys().cloned().collect(), unread, ..missing };
-        let of_members = members.iter().map(|(member, its)| (*member, its, &self.declared_in(member) | &its.declared()));
+        let members: Vec<_> = members.map(|member| (member, &self.manifests[member])).collect();
+        let linked = if self.is_root(path) { self.linked(nearest, &members, &locks) } else { Linked::default() };
+        let of_members = members.iter().map(|(member, its)| (*member, *its, self.declared_in(member)));
 
-        let mut own = self.own.get(&family_of(manifest)).cloned().unwrap_or_default();
-        for its in linked.values() {
+        // pip takes only the packages of the directories that its file names.
+        let mut own = self.own.get(&family_of(manifest)).filter(|_| !is_of_pip(path)).cloned().unwrap_or_default();
+        for its in linked.manifests.values() {
             own.add(its);
         }
-        for (member, its, declared) in of_members.chain(linked.iter().map(|(other, its)| (other.as_path(), its, its.declared()))) {
-            missing.switches.extend((kind != PackageType::Npm).then(|| (member.to_owned(), its.switches())));
+        let is_downloaded = |name: &str| locks.iter().any(|lock| self.contents(lock).downloads(name));
+        for (member, its, mut declared) in
+            of_members.chain(linked.manifests.iter().map(|(other, its)| (other.as_path(), its, its.declared())))
+        {
+            declared.retain(|declared| !(is_of_pip(path) && own.has_python_package(&declared.name)));
+            missing.switches.extend((kind == PackageType::Pypi).then(|| (member.to_owned(), its.switches(&is_downloaded))));
             let place_in = |lock: &Lock<'_>| {
                 let beside = self.manifests.iter().filter(|(root, _)| root.parent() == Some(project_of(&lock.file.path)));
                 let beside = beside.filter(|(root, _)| **root == path || !(is_script(root) || is_script(path)));
-                Some(Place { member: lock.member(member)?, manifest: its, roots: beside.map(|(_, root)| root).collect(), own: &own })
+                Some(Place {
+                    member: lock.member(member)?,
+                    manifest: its,
+                    roots: beside.map(|(_, root)| root).collect(),
+                    own: &own,
+                    is_resolved_by_pip: is_of_pip(path),
+                })
             };
-            let places: Vec<_> =
-                locks.iter().filter_map(|lock| Some((lock.contents.get_or_init(|| contents(lock)), place_in(lock)?))).collect();
+            let places: Vec<_> = locks.iter().filter_map(|lock| Some((self.contents(lock), place_in(lock)?))).collect();
             let is_covered = |declared: &Declared| places.iter().any(|(locked, place)| locked.covers(declared, place));
             missing
                 .requirements
                 .extend(declared.into_iter().filter(|declared| !is_covered(declared)).map(|declared| (member.to_owned(), declared)));
-            if member == path && path.parent() == Some(nearest) && matches!(names::kind(path), Some(Kind::Manifest(_))) {
-                let removed = places.iter().flat_map(|(locked, place)| locked.removed_overrides(&place.roots));
-                missing.requirements.extend(removed.map(|declared| (member.to_owned(), declared)));
+            if member == path && path.parent() == Some(nearest) && (is_script(path) || matches!(names::kind(path), Some(Kind::Manifest(_))))
+            {
+                let workspace: Vec<_> = members.iter().map(|(_, member)| *member).collect();
+                for (locked, Place { roots, .. }) in &places {
+                    let unresolved = locked.removed_overrides(roots).into_iter().chain(locked.wider_support(&workspace, roots));
+                    missing.requirements.extend(unresolved.map(|declared| (member.to_owned(), declared)));
+                }
             }
         }
-        missing
+        Missing { locks: locks.iter().map(|lock| lock.file.path.clone()).collect(), linked, ..missing }
+    }
+
+    /// Returns the lock files that may cover the manifest at `path`, whose nearest one is in the directory `nearest`.
+    fn locks_for(&self, path: &Path, nearest: &Path) -> Vec<&Lock<'a>> {
+        let mut locks: Vec<_> = self.locks_of(path).filter(|lock| path.starts_with(project_of(&lock.file.path))).collect();
+        // A lock file further up counts if it names the manifest's directory.
+        locks.retain(|lock| {
+            project_of(&lock.file.path) == nearest || lock.member(path).is_some_and(|it| mentions(self.contents(lock).text(), &it))
+        });
+        // pip reads only requirements files, and uv reads none of them.
+        let has_lock_of_uv = locks.iter().any(|lock| lock.file.path.ends_with("uv.lock"));
+        locks.retain(|lock| is_of_pip(&lock.file.path) == is_of_pip(path) || !(is_of_pip(path) || has_lock_of_uv));
+        locks.sort_by_key(|lock| lock.file.path != path);
+        locks
+    }
+
+    /// Returns what a client reads besides the declarations of a project's `members`.
+    fn linked(&self, project: &Path, members: &[(&Path, &Manifest)], locks: &[&Lock<'_>]) -> Linked {
+        let has_lock = |name: &str| locks.iter().any(|lock| lock.file.path.ends_with(name));
+        // npm only links a directory outside of the project, and Poetry installs nothing but its lock file.
+        if locks.iter().all(|lock| is_of_npm(&lock.file.path)) || (has_lock("poetry.lock") && !has_lock("uv.lock")) {
+            return Linked::default();
+        }
+        let open = |path: &Path| (self.open)(locks[0].file, path);
+        let mut linked = Linked::of(project, members, &open);
+        for (path, manifest) in members.iter().filter(|(_, manifest)| manifest.has_dynamic_requirements()) {
+            linked.add_unknown_requirements(path, Some(manifest), &open);
+        }
+        linked
     }
 
     /// Returns what the manifest at `path` declares. All catalogs of its workspace count, because clients read catalogs from different files.
     fn declared_in(&self, path: &Path) -> BTreeSet<Declared> {
         let manifest = &self.manifests[path];
         let is_workspace = |directory: &&Path| self.manifests.contains_key(directory.join("pnpm-workspace.yaml").as_path());
-        let top = self.project_of(path).and_then(|(_, project)| project.ancestors().find(is_workspace).or(Some(project)));
+        let top = self.project_of(path).and_then(|project| project.ancestors().find(is_workspace).or(Some(project)));
         let of_workspace = self.catalogs.iter().filter(|(file, _)| file.parent() == top);
         let through_catalogs = of_workspace.flat_map(|(_, catalogs)| catalogs.applied_to(manifest).declared());
-        manifest.declared().into_iter().chain(through_catalogs).chain(self.included[path].iter().cloned()).collect()
+        manifest.declared().into_iter().chain(through_catalogs).collect()
     }
 
     /// Returns `path` and the manifests that it leads to, also through others.
@@ -160,18 +199,11 @@ impl<'a> Coverage<'a> {
         let mut left = vec![path];
         while let Some(path) = left.pop() {
             let manifest = &self.manifests[path];
-            let directory = path.parent().unwrap_or(path);
-            let patterns: Vec<_> = manifest.local_patterns().into_iter().map(anchored).collect();
-            let Some(patterns) = matcher(Path::new(""), &patterns).ok().filter(|patterns| !patterns.is_empty()) else { continue };
-            for (&other, its) in &self.manifests {
-                let inner = other.strip_prefix(directory).ok().and_then(Path::parent);
-                if its.kind() == manifest.kind()
-                    && inner.is_some_and(|inner| patterns.matched(inner, true).is_ignore())
-                    && reached.insert(other)
-                {
-                    left.push(other);
-                }
-            }
+            // A JavaScript client treats a directory inside the project like a member, and installs its development dependencies.
+            let directories = manifest.local_dependencies().into_iter().filter(|_| manifest.kind() == PackageType::Npm);
+            let candidates = self.manifests.iter().filter(|(other, its)| its.kind() == manifest.kind() && !is_of_pip(other));
+            let others = matching(path, manifest.member_patterns().chain(directories), candidates.map(|(other, _)| *other));
+            left.extend(others.into_iter().filter(|other| reached.insert(other)));
         }
         reached
     }
@@ -183,11 +215,14 @@ impl<'a> Coverage<'a> {
         self.locks.iter().filter(move |lock| lock.family == family && script_of(&lock.file.path).as_deref() == script)
     }
 
-    fn contents(&self, Lock { file, .. }: &Lock<'_>, kind: PackageType) -> Locked {
-        let open = |path: &Path| (self.open)(file, path);
-        let text = open(&file.path).ok().and_then(|bytes| decode(&bytes)).unwrap_or_default();
-        let entries = file.items_from(&open).ok().map(|items| items.into_iter().map(|item| item.entry).collect());
-        Locked::new(kind, &file.path.file_name().unwrap_or_default().to_string_lossy(), &text, entries)
+    fn contents<'l>(&self, Lock { file, family, contents }: &'l Lock<'_>) -> &'l Locked {
+        contents.get_or_init(|| {
+            let kind = if *family == Family::Npm { PackageType::Npm } else { PackageType::Pypi };
+            let open = |path: &Path| (self.open)(file, path);
+            let text = open(&file.path).ok().and_then(|bytes| decode(&bytes)).unwrap_or_default();
+            let entries = file.items_from(&open).ok().map(|items| items.into_iter().map(|item| item.entry).collect());
+            Locked::new(kind, &file.path.file_name().unwrap_or_default().to_string_lossy(), &text, entries)
+        })
     }
 }
 
@@ -198,13 +233,15 @@ impl Lock<'_> {
     }
 }
 
-pub(crate) fn parse(path: &Path, bytes: &[u8]) -> Option<Manifest> {
-    Manifest::parse(&path.file_name()?.to_string_lossy(), &decode(bytes)?)
+impl Missing {
+    /// Returns the requirements that ask for extras of local packages.
+    pub(crate) fn requested_extras(&self) -> BTreeSet<&String> {
+        self.switches.values().flat_map(|switches| &switches.requested).collect()
+    }
 }
 
-/// Returns the paths of the files from which the manifest at `path` takes its dependencies.
-pub(crate) fn requirement_files(path: &Path, manifest: &Manifest) -> Vec<PathBuf> {
-    manifest.requirement_files().into_iter().map(|name| path.with_file_name(name)).collect()
+fn is_of_pip(path: &Path) -> bool {
+    lock_family(path) == Some(Family::Python) && path.extension().is_some_and(|extension| extension == "txt")
 }
 
 fn is_of_npm(lock: &Path) -> bool {
@@ -217,18 +254,4 @@ const fn family_of(manifest: &Manifest) -> Family {
         PackageType::Cargo => Family::Cargo,
         _ => Family::Python,
     }
-}
-
-/// Converts a pattern such as `./packages/*` or `!packages/old` into a line of a `.gitignore` file that matches the same directories.
-fn anchored(pattern: &str) -> String {
-    let (negation, pattern) = pattern.strip_prefix('!').map_or(("", pattern), |rest| ("!", rest));
-    let mut parts = Vec::new();
-    for part in pattern.split(['/', '\\']) {
-        match part {
-            "" | "." => {}
-            ".." if parts.last().is_some_and(|last| *last != "..") => _ = parts.pop(),
-            _ => parts.push(part),
-        }
-    }
-    format!("{negation}/{}", parts.join("/"))
 }

@@ -90,6 +90,11 @@ impl Earlier {
         root.files_among(&found.collect(), &|path| self.open(path))
     }
 
+    /// Lists the absolute paths of all files in the checkout, without those of submodules.
+    pub(crate) fn all_files(&self) -> Result<Vec<PathBuf>, GitError> {
+        self.checkout.all_files()
+    }
+
     pub(crate) fn open(&self, path: &Path) -> io::Result<Vec<u8>> {
         let bytes = self.blob(path)?.bytes.ok_or_else(|| io::Error::new(io::ErrorKind::FileTooLarge, "it is too long"))?;
         if pointed_at(&bytes).is_some() { Err(io::Error::other("git has only a pointer of Git LFS")) } else { Ok(bytes) }

@@ -7,8 +7,8 @@ use std::sync::Arc;
 use ignore::gitignore::{Gitignore, GitignoreBuilder};
 use quorate_lockfile::project::Open;
 
-use crate::coverage::parse;
 use crate::locks::project_of;
+use crate::manifest::parse;
 use crate::names::{Kind, family, kind};
 use crate::search::SearchError;
 use crate::vendored::VENDOR_DIRECTORIES;
@@ -64,12 +64,14 @@ fn is_named_by_project(manifest: &Path, package: &Path, found: &BTreeSet<PathBuf
     let is_own =
         |other: &&PathBuf| !other.starts_with(vendor) && (family(other) == family(manifest) || other.ends_with("pnpm-workspace.yaml"));
     // One vendored package can install the next, so any way into the directory counts. A manifest also names it in a linter's settings.
-    let may_enter = |pattern: &&str| pattern.contains(&*directory) || pattern.trim_start_matches("./").starts_with('*');
+    let may_enter = |pattern: &str| pattern.contains(&*directory) || pattern.trim_start_matches("./").starts_with('*');
     found.iter().filter(is_own).any(|other| {
         let bytes = open(other).unwrap_or_default();
         let text = quorate_lockfile::decode(&bytes).unwrap_or_default().replace('\\', "/");
         match parse(other, &bytes) {
-            Some(own) => text.contains(&format!("{directory}/{name}")) || own.local_patterns().iter().any(may_enter),
+            Some(own) => {
+                text.contains(&format!("{directory}/{name}")) || own.member_patterns().chain(own.local_dependencies()).any(may_enter)
+            }
             None => text.contains(&format!("{directory}/")),
         }
     })

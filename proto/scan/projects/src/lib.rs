@@ -10,9 +10,12 @@
 mod actions;
 mod beyond;
 mod boundary;
+mod builds;
+mod cargo;
 mod changes;
 mod checkout;
 mod coverage;
+mod directories;
 mod earlier;
 mod exclusion;
 mod git;
@@ -25,6 +28,7 @@ mod names;
 mod outdated;
 mod read;
 mod removals;
+mod review;
 mod scopes;
 mod search;
 pub mod settings;
@@ -44,6 +48,7 @@ use quorate_proto::Digest;
 use actions::{ActionFile, ActionSource};
 use boundary::Boundary;
 pub use boundary::check_named;
+pub use cargo::CargoChange;
 pub use changes::{Changes, EarlierVersions, changes};
 pub use exclusion::Exclusion;
 pub use git::GitError;
@@ -236,6 +241,11 @@ impl File {
         }
         items.extend(sums.into_iter().filter(|_| is_named));
         items
+    }
+
+    /// Returns another file of the same project.
+    fn at(&self, path: &Path) -> Self {
+        Self { path: path.to_owned(), origin: Origin::Found, ..self.clone() }
     }
 
     fn beside(&self, name: &str) -> Self {

@@ -1,9 +1,22 @@
-//! Whether a lock file stands for a manifest. Pure.
+//! Reads a manifest, and says whether a lock file stands for it.
 
-use quorate_lockfile::declared::split_requirement;
+use std::path::Path;
+
+use quorate_lockfile::declared::{Manifest, split_requirement};
+use quorate_lockfile::decode;
+use quorate_lockfile::project::Open;
 use serde_json::Value;
 
 use crate::names::Family;
+
+pub(crate) fn parse(path: &Path, bytes: &[u8]) -> Option<Manifest> {
+    Manifest::parse(&path.file_name()?.to_string_lossy(), &decode(bytes)?)
+}
+
+/// Reads a manifest together with the files from which it takes requirements.
+pub(crate) fn read_manifest(path: &Path, open: Open<'_>) -> Option<Manifest> {
+    Some(parse(path, &open(path).ok()?)?.with_requirement_files(&|name| decode(&open(&path.with_file_name(name)).ok()?)))
+}
 
 /// The packages that a manifest requires on every machine. `None` if it has no dependencies; empty if their names cannot be read.
 pub(crate) fn required(file_name: &str, text: &str) -> Option<Vec<String>> {

@@ -95,6 +95,11 @@ pub(crate) fn is_unknown_lock(path: &Path) -> bool {
     path.extension().is_some_and(|extension| extension == "lock") && kind(path).is_none()
 }
 
+/// Returns whether the file at `path` is a lock file that clients complete if it lacks a package.
+pub(crate) fn is_searched_lock(path: &Path) -> bool {
+    path.file_name().is_some_and(|name| quorate_lockfile::unanswered::is_searched(&name.to_string_lossy()))
+}
+
 /// Returns the family of a file that a search has taken for a lock file.
 pub(crate) fn lock_family(path: &Path) -> Option<Family> {
     if let Some(Kind::Lock(family)) = kind(path) { family } else { is_unknown_lock(path).then_some(Family::Python) }

@@ -1,125 +1,161 @@
-//! Finds the lock files that a change leaves outdated, because they lack something that a manifest newly requires.
+//! Finds the JavaScript and Python lock files that a change leaves outdated, because they lack something that a manifest newly requires.
 
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::{Component, Path, PathBuf};
+use std::path::{Path, PathBuf};
 
 use quorate_lockfile::project::{Item, shown};
-use quorate_proto::Digest;
-use serde_json::json;
+use serde_json::{Value, json};
 
-use crate::coverage::{Coverage, Missing, parse};
-use crate::earlier::Earlier;
-use crate::search::Found;
-use crate::unlocked::{Unlocked, change_of_settings, for_review, has_same_dependencies, listed};
-use crate::{File, Origin};
+use crate::coverage::{Coverage, Missing};
+use crate::directories::too_many;
+use crate::review::{States, for_review_in, has_same_dependencies, listed};
+use crate::{File, builds};
 
-/// What lock files newly lack for one manifest.
+const UPDATE: &str = "update the lock file, and accept this finding if that changes nothing";
+
+/// Why a lock file may lack what a manifest requires.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Cause {
+    NewRequirement,
+    NewUse,
+    ChangedExtras,
+    Unread,
+    Computed,
+}
+
+/// What lock files may lack for one manifest.
 struct Lacking {
     manifest: File,
     locks: BTreeSet<String>,
-    /// The packages that it may need. This is empty if its requirements were not read.
+    /// The required packages, or the changed files from which a build may compute them.
     names: BTreeSet<String>,
-    /// Whether one of them is new. Otherwise only features or extras have changed.
-    has_new_name: bool,
-    /// The requirements and the switches that a reviewer accepts with the manifest. Other manifests can change both.
+    /// What a reviewer accepts together with the manifest. Other files can change it.
     circumstances: BTreeSet<String>,
 }
 
-/// What all lock files newly lack, by manifest.
+/// The result of comparing all manifests with their lock files.
 #[derive(Default)]
-struct Findings(BTreeMap<PathBuf, Lacking>);
+pub(crate) struct Outdated {
+    pub(crate) items: Vec<Item>,
+    /// The manifests of the local dependencies that were followed.
+    pub(crate) followed: Vec<File>,
+    pub(crate) notes: BTreeSet<String>,
+    lacking: BTreeMap<(String, Cause), Lacking>,
+}
 
 /// Compares each manifest with its lock files. `changed` has the manifests, settings and lock files that differ from the revision.
-pub(crate) fn changes(folder: &Earlier, now: &Found, then: &Found, changed: &BTreeSet<&Path>, notes: &mut BTreeSet<String>) -> Unlocked {
-    let open_then = |_: &File, path: &Path| folder.open(path);
-    let (coverage, earlier) = (Coverage::of(now, &File::open), LazyCell::new(|| Coverage::of(then, &open_then)));
-    // The search reports a manifest that no lock file covers, if its dependencies have changed.
-    let has_own_item =
-        |path: &Path| changed.contains(path) && now.files.iter().any(|file| file.path == path && !has_same_dependencies(file, folder));
-    let (mut items, mut findings, mut outside) = (Vec::new(), Findings::default(), BTreeSet::new());
-    for file @ File { path, .. } in &now.compared {
-        let Some((ecosystem, project)) = coverage.project_of(path) else { continue };
+pub(crate) fn compare(states: States<'_>, coverage: &Coverage<'_>, changed: &BTreeSet<&Path>) -> Outdated {
+    let open_then = |_: &File, path: &Path| states.folder.open(path);
+    let earlier = LazyCell::new(|| Coverage::of(states.then, &open_then));
+    let mut outdated = Outdated::default();
+    for file @ File { path, .. } in states.now.compared.iter().chain(Coverage::files_of_pip(states.now)) {
+        let Some(project) = coverage.project_of(path) else { continue };
         // A manifest that the lock file does not cover, such as an example's, counts only if another manifest installs it.
-        if path.parent() != Some(project) && now.files.iter().any(|file| file.path == *path) {
+        if !coverage.is_root(path) && states.now.files.iter().any(|file| file.path == *path) {
             continue;
         }
         let has_change = changed.iter().any(|file| file.starts_with(project) || file.ends_with("pnpm-workspace.yaml"));
-        // The search does not see a change to a local dependency outside of its directory.
-        let may_have_change = path.parent() == Some(project) && coverage.may_lead_out(path);
-        let missing = if has_change || may_have_change { coverage.missing(path) } else { continue };
-        let at = |path: &Path| File { path: path.to_owned(), ..file.clone() };
-        for other in missing.linked.iter().filter(|other| other.components().any(|part| part == Component::ParentDir)) {
-            items.extend(change_of_settings(&at(other), folder));
-            outside.extend(other.canonicalize());
+        let missing = if has_change || coverage.may_need_other_files(path) { coverage.missing(path) } else { continue };
+        let linked = &missing.linked;
+        outdated.followed.extend(linked.manifests.keys().map(|other| file.at(other)));
+        outdated.items.extend(linked.is_incomplete.then(|| too_many(path)));
+        if !(missing.requirements.is_empty() && linked.unread.is_empty() && linked.computed.is_empty()) {
+            let known = earlier.missing(path);
+            outdated.add_declared(file, &missing, &known);
+            outdated.add_unknown(file, &missing, &known, states);
         }
+    }
+    let lacking = std::mem::take(&mut outdated.lacking);
+    outdated.items.extend(lacking.into_iter().map(|((_, cause), lacking)| lacking.into_item(cause)));
+    outdated
+}
 
-        let known = if missing.requirements.is_empty() && missing.unread.is_empty() { continue } else { earlier.missing(path) };
-        for other in missing.unread.iter().filter(|other| !has_own_item(other)).map(|other| at(other)) {
-            let is_same = folder.has_same(&other.path, &other.open(&other.path)) || has_same_dependencies(&other, folder);
-            if !(is_same && known.unread.contains(&other.path)) {
-                findings.about(other, &missing);
+impl Outdated {
+    /// Adds the requirements that are `missing` for `file`, unless they were `known` to be, and nothing can have switched them on.
+    fn add_declared(&mut self, file: &File, missing: &Missing, known: &Missing) {
+        let has_switched = missing.switches.iter().any(|(other, its)| known.switches.get(other) != Some(its));
+        let new: BTreeSet<_> = missing.requirements.difference(&known.requirements).collect();
+        for requirement @ (member, declared) in &missing.requirements {
+            let cause = if new.contains(requirement) {
+                let lacks_version = new.iter().any(|(other, its)| other == member && !its.is_use());
+                if lacks_version { Cause::NewRequirement } else { Cause::NewUse }
+            } else if has_switched && !declared.is_of_platforms() {
+                Cause::ChangedExtras
+            } else {
+                continue;
+            };
+            self.about(file.at(member), cause, missing).add(declared.label(), &json!(declared));
+        }
+    }
+
+    /// Adds the packages whose requirements the scan does not know, if those may have changed.
+    fn add_unknown(&mut self, file: &File, missing: &Missing, known: &Missing, states: States<'_>) {
+        let has_new_extra = !missing.requested_extras().is_subset(&known.requested_extras());
+        for other in missing.linked.unread.iter().map(|other| file.at(other)) {
+            let is_same = states.is_unchanged(&other) || has_same_dependencies(&other, states.folder);
+            if has_new_extra || !is_same || !known.linked.unread.contains(&other.path) {
+                self.about(other, Cause::Unread, missing);
             }
         }
-        let switched: Vec<_> = missing.switches.iter().filter(|(other, its)| known.switches.get(*other) != Some(its)).collect();
-        let all_switches = LazyCell::new(|| Digest::of(json!(missing.switches.values().collect::<Vec<_>>()).to_string().as_bytes()));
-        for requirement @ (member, declared) in &missing.requirements {
-            let (is_new, name) = (!known.requirements.contains(requirement), &declared.name);
-            if declared.is_feature_of_crate(ecosystem) {
-                notes.extend((is_new && !changed.contains(project.join("Cargo.lock").as_path())).then(|| {
-                    format!("a new feature of `{name}` may need crates that Cargo.lock lacks: build with `--locked`, which refuses them")
-                }));
-            } else if switched.iter().any(|(other, _)| *other != member) || ((is_new || !switched.is_empty()) && !has_own_item(member)) {
-                let lacking = findings.about(at(member), &missing);
-                lacking.names.insert(name.clone());
-                lacking.has_new_name |= is_new;
-                lacking.circumstances.extend([json!(declared).to_string(), all_switches.to_string()]);
+        for other in missing.linked.computed.iter().map(|other| file.at(other)) {
+            match builds::changed_inputs(&other, &missing.locks, states) {
+                Err(error) => self.items.push(Item::unread(&other.path, Some(1), error.to_string())),
+                Ok(inputs) if inputs.is_empty() && !has_new_extra && known.linked.computed.contains(&other.path) => {
+                    self.notes.insert(format!(
+                        "a build computes the requirements of `{}`, so the scan does not know them: \
+                         install with uv's `--locked` or pip's `--no-deps`",
+                        shown(&other.path)
+                    ));
+                }
+                Ok(inputs) => {
+                    let lacking = self.about(other, Cause::Computed, missing);
+                    for (name, input) in inputs {
+                        lacking.add(shown(&name), &json!([shown(&name), input.digest_of(&input.path)]));
+                    }
+                }
             }
         }
     }
-    items.extend(findings.0.into_values().map(Lacking::into_item));
-    let is_installed =
-        |file: &&File| matches!(file.origin, Origin::Unreadable(_)) && file.path.canonicalize().is_ok_and(|real| outside.contains(&real));
-    let locked_elsewhere = now.files.iter().filter(is_installed).filter(|file| !needs_own_lock(file, then, folder));
-    Unlocked { items, locked_elsewhere: locked_elsewhere.map(|file| file.path.clone()).collect() }
-}
 
-/// Returns whether a local dependency newly leaves something unpinned that only its developers install, such as a test library.
-fn needs_own_lock(file: &File, then: &Found, folder: &Earlier) -> bool {
-    let had_no_lock = then.files.iter().any(|earlier| earlier.path == file.path);
-    let earlier = folder.open(&file.path).ok().filter(|_| had_no_lock).and_then(|bytes| parse(&file.path, &bytes));
-    let now = file.open(&file.path).ok().and_then(|bytes| parse(&file.path, &bytes));
-    now.is_none_or(|now| now.differs_for_developers(earlier.as_ref()))
-}
-
-impl Findings {
-    /// Returns the finding about a manifest, after adding the lock file that lacks something for it.
-    fn about(&mut self, manifest: File, missing: &Missing) -> &mut Lacking {
+    /// Returns the finding about a manifest, after adding the lock file that may lack something for it.
+    fn about(&mut self, manifest: File, cause: Cause, missing: &Missing) -> &mut Lacking {
         let (locks, names, circumstances) = (BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
         // Two projects can reach one manifest on different paths.
-        let path = PathBuf::from(shown(&manifest.path));
-        let lacking = self.0.entry(path).or_insert(Lacking { manifest, locks, names, has_new_name: false, circumstances });
-        lacking.locks.insert(shown(&missing.lock));
+        let lacking = self.lacking.entry((shown(&manifest.path), cause)).or_insert(Lacking { manifest, locks, names, circumstances });
+        lacking.locks.extend(missing.locks.first().map(PathBuf::as_path).map(shown));
+        // A reviewer of unknown requirements confirms that the lock files have them.
+        for lock in missing.locks.iter().filter(|_| matches!(cause, Cause::Unread | Cause::Computed)) {
+            lacking.circumstances.extend(lacking.manifest.digest_of(lock).map(|digest| digest.to_string()));
+        }
+        lacking.circumstances.insert(json!(missing.switches.values().collect::<Vec<_>>()).to_string());
         lacking
     }
 }
 
 impl Lacking {
-    fn into_item(self) -> Item {
+    fn add(&mut self, name: String, circumstance: &Value) {
+        self.names.insert(name);
+        self.circumstances.insert(circumstance.to_string());
+    }
+
+    fn into_item(self, cause: Cause) -> Item {
         let (names, locks) = (listed(&self.names), listed(&self.locks));
-        let reason = if self.names.is_empty() {
-            format!("the scan cannot read the requirements of this local dependency, so they may be missing from {locks}")
-        } else if self.has_new_name {
-            format!("it now requires a version of {names} that is missing from {locks}: update the lock file")
-        } else {
-            format!(
-                "features or extras have changed, and may switch on its requirement of {names}, which is missing from {locks}: \
-                 update the lock file, and accept this finding if the requirement stays unused"
-            )
+        let reason = match cause {
+            Cause::NewRequirement => format!("it now requires a version of {names} that is missing from {locks}: {UPDATE}"),
+            Cause::NewUse => format!(
+                "it now requires {names} with extras, platforms or versions of Python that {locks} does not record, \
+                 so a client may add packages: {UPDATE}"
+            ),
+            Cause::ChangedExtras => format!("its requirement of {names} is missing from {locks}, and may no longer be optional: {UPDATE}"),
+            Cause::Computed if !self.names.is_empty() => format!(
+                "its build computes its requirements, so the scan cannot tell whether the change to {names} adds one that is missing \
+                 from {locks}: review the change, or list the requirements under `[project]` in pyproject.toml"
+            ),
+            Cause::Unread | Cause::Computed => {
+                format!("the scan does not read requirements in this form: check that they are all in {locks}")
+            }
         };
-        let mut item = for_review(&self.manifest, reason);
-        let accepted = item.entry.reviewable_digest().map(|own| json!([own, self.locks, self.circumstances]));
-        item.entry.make_reviewable(accepted.map(|accepted| Digest::of(accepted.to_string().as_bytes())));
-        item
+        for_review_in(&self.manifest, reason, &json!([self.locks, self.circumstances]))
     }
 }

@@ -10,8 +10,8 @@ use quorate_lockfile::{Entry, Format, decode};
 use quorate_proto::Purl;
 
 use crate::File;
-use crate::coverage::parse;
 use crate::earlier::Earlier;
+use crate::manifest::parse;
 
 /// The packages that a lock file has lost.
 pub(crate) struct Removal {

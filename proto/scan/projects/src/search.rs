@@ -15,11 +15,10 @@ use crate::boundary::Boundary;
 use crate::exclusion::{Exclusion, matcher};
 use crate::ignored::IgnoreFiles;
 use crate::locks::{Locks, script_of};
-use crate::names::{Kind, is_no_project, is_unknown_lock, kind};
+use crate::names::{Kind, is_no_project, is_searched_lock, is_unknown_lock, kind};
 use crate::read::is_missing;
 use crate::sparse::{LeftOut, Sparse};
 use crate::tracked::Tracked;
-use crate::unlocked::is_searched_lock;
 use crate::{File, Origin, open_regular, workspace};
 
 const HERE: &str = ".";

@@ -4,48 +4,73 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
+use quorate_lockfile::cargo::Index;
 use quorate_lockfile::client_settings::{self, FILE_NAMES, SettingsChange};
 use quorate_lockfile::declared::{Manifest, is_script};
-use quorate_lockfile::project::{Item, Open};
+use quorate_lockfile::project::{Item, Open, shown};
 use quorate_lockfile::{decode, unanswered};
 
-use crate::coverage::{parse, requirement_files};
+use crate::cargo::{self, CargoChange};
+use crate::coverage::Coverage;
 use crate::earlier::Earlier;
 use crate::locks::script_of;
-use crate::names::{family, lock_family};
+use crate::manifest::parse;
+use crate::names::{family, is_searched_lock, lock_family};
 use crate::read::is_missing;
 use crate::removals::{Removal, loses_extras, may_need_less};
+use crate::review::{States, for_review, listed};
 use crate::search::Found;
 use crate::tracked::Tracked;
-use crate::{File, beyond, outdated};
-
-/// The most keys or packages that a row names.
-const NAMED_MAX: usize = 5;
+use crate::{File, Origin, beyond, outdated};
 
 /// What a change does apart from the entries of lock files.
 pub(crate) struct Unlocked {
-    /// One item for each file whose change needs a review.
+    /// The findings about files whose change needs a review.
     pub(crate) items: Vec<Item>,
-    /// The manifests that need no lock file of their own for this change, because other projects' lock files were checked for them.
+    /// The manifests without a lock file whose own item is not needed, because they were compared with the lock files that install them.
     pub(crate) locked_elsewhere: BTreeSet<PathBuf>,
+    /// The changed cargo projects, whose findings are not among the `items`.
+    pub(crate) cargo_changes: Vec<CargoChange>,
 }
 
 /// Compares the files that a search has found with those of the revision. `above` has the settings in the directories above the searched one.
-pub(crate) fn changes(folder: &Earlier, now: &Found, then: &Found, above: &[File], notes: &mut BTreeSet<String>) -> Unlocked {
+pub(crate) fn changes(states @ States { folder, now, then }: States<'_>, above: &[File], notes: &mut BTreeSet<String>) -> Unlocked {
+    let (changed, coverage) = (changed_files(states), Coverage::of(now, &File::open));
+    let (outdated, mut cargo) = (outdated::compare(states, &coverage, &changed), cargo::compare(states));
+    notes.extend(outdated.notes);
+    let of_cargo: Vec<_> = cargo.changes.iter().flat_map(|change| change.findings(&Index::new()).items).collect();
+    let explained: BTreeSet<_> = outdated.items.iter().chain(&cargo.items).chain(&of_cargo).map(|item| item.file.clone()).collect();
     let mut seen = BTreeSet::new();
-    let files = now.compared.iter().chain(&then.compared).chain(above).filter(|file| seen.insert(&file.path));
+    let files = now.compared.iter().chain(&then.compared).chain(above).chain(&outdated.followed).filter(|file| seen.insert(&file.path));
     let change_of =
         |file: &File| if is_searched_lock(&file.path) { change_of_lock(file, folder) } else { change_of_settings(file, folder) };
-    let mut items: Vec<_> = files.filter_map(change_of).collect();
-    let changed = changed_files(folder, now, then);
-    let Unlocked { items: outdated, locked_elsewhere } = outdated::changes(folder, now, then, &changed, notes);
-    let incomplete = [outdated, of_removals(folder, now, &changed, notes), beyond::workspaces(folder, now)].into_iter().flatten();
-    for item in incomplete.chain(unlocked_scripts(now, then)).chain(orphaned_locks(folder, now)).chain(newly_excluded(now, then)) {
-        if items.iter().all(|other| other.file != item.file) {
-            items.push(item);
-        }
-    }
-    Unlocked { items, locked_elsewhere }
+    let mut items: Vec<_> = files.filter_map(change_of).chain(outdated.items).chain(cargo.items).collect();
+    items.extend(
+        of_removals(folder, now, &changed, &mut cargo.changes, notes).into_iter().chain(beyond::workspaces(folder, now, &coverage)),
+    );
+    items.extend(unlocked_scripts(now, then).chain(orphaned_locks(folder, now)).chain(newly_excluded(now, then)));
+    let followed = outdated.followed.iter().map(|file| &file.path).chain(cargo.followed.difference(&cargo.members));
+    Unlocked { items, locked_elsewhere: locked_elsewhere(states, followed, &explained), cargo_changes: cargo.changes }
+}
+
+/// Returns the manifests without a lock file that a finding has `explained`, or that need no more than to be `followed` as a dependency.
+fn locked_elsewhere<'p>(
+    states: States<'_>,
+    followed: impl Iterator<Item = &'p PathBuf>,
+    explained: &BTreeSet<String>,
+) -> BTreeSet<PathBuf> {
+    let followed: BTreeSet<_> = followed.filter_map(|path| path.canonicalize().ok()).collect();
+    let is_installed = |file: &File| file.path.canonicalize().is_ok_and(|path| followed.contains(&path)) && !needs_own_lock(file, states);
+    let unlocked = states.now.files.iter().filter(|file| matches!(file.origin, Origin::Unreadable(_)));
+    unlocked.filter(|file| explained.contains(&shown(&file.path)) || is_installed(file)).map(|file| file.path.clone()).collect()
+}
+
+/// Returns whether a local dependency newly leaves something unpinned that only its developers install, such as a test library.
+fn needs_own_lock(file: &File, States { folder, then, .. }: States<'_>) -> bool {
+    let had_no_lock = then.files.iter().any(|earlier| earlier.path == file.path);
+    let earlier = folder.open(&file.path).ok().filter(|_| had_no_lock).and_then(|bytes| parse(&file.path, &bytes));
+    let now = file.open(&file.path).ok().and_then(|bytes| parse(&file.path, &bytes));
+    now.is_none_or(|now| now.differs_for_developers(earlier.as_ref()))
 }
 
 /// Returns the paths at which clients look for settings in the directory of `folder`, and above it in the same checkout.
@@ -54,15 +79,8 @@ pub(crate) fn settings_above(folder: &Earlier) -> Vec<PathBuf> {
     directories.take(folder.depth() + 1).flat_map(|directory| FILE_NAMES.map(|name| directory.join(name))).collect()
 }
 
-/// Returns whether a manifest without a lock file has changed, but has the dependencies that it had at the revision.
-pub(crate) fn has_same_dependencies(file: &File, folder: &Earlier) -> bool {
-    let states = file.open(&file.path).ok().zip(folder.open(&file.path).ok()).filter(|(now, then)| now != then);
-    let manifests = states.and_then(|(now, then)| parse(&file.path, &now).zip(parse(&file.path, &then)));
-    manifests.is_some_and(|(now, then)| now.has_dependencies_of(&then))
-}
-
 /// Returns an item if a change to the file can decide what a package client installs or runs.
-pub(crate) fn change_of_settings(file: &File, folder: &Earlier) -> Option<Item> {
+fn change_of_settings(file: &File, folder: &Earlier) -> Option<Item> {
     let path = &file.path;
     let now = file.open(path);
     if folder.has_same(path, &now) {
@@ -110,17 +128,6 @@ fn newly_excluded(now: &Found, then: &Found) -> impl Iterator<Item = Item> {
     now.excluded.iter().filter(was_covered).map(|file| for_review(file, "it now counts as vendored, so scans skip it".to_owned()))
 }
 
-pub(crate) fn for_review(file: &File, reason: String) -> Item {
-    let mut item = Item::unread(&file.path, Some(1), reason);
-    item.entry.make_reviewable(file.digest_of(&file.path));
-    item
-}
-
-/// Returns whether the file at `path` is a lock file that clients complete if it lacks a package.
-pub(crate) fn is_searched_lock(path: &Path) -> bool {
-    path.file_name().is_some_and(|name| unanswered::is_searched(&name.to_string_lossy()))
-}
-
 /// Returns an item if a lock file no longer answers a dependency of one of its packages. Removing an override can cause that too.
 fn change_of_lock(lock: &File, folder: &Earlier) -> Option<Item> {
     let inputs = [lock.path.clone(), lock.path.with_file_name("package.json"), lock.path.with_file_name(".npmrc")];
@@ -144,20 +151,20 @@ fn change_of_lock(lock: &File, folder: &Earlier) -> Option<Item> {
 }
 
 /// Returns the manifests, settings and lock files that differ from the revision.
-fn changed_files<'f>(folder: &Earlier, now: &'f Found, then: &'f Found) -> BTreeSet<&'f Path> {
-    let is_changed = |file: &&File| {
-        let content = file.open(&file.path);
-        let python = content.as_ref().ok().filter(|_| file.path.ends_with("pyproject.toml")).and_then(|bytes| parse(&file.path, bytes));
-        let mut included = python.iter().flat_map(|manifest| requirement_files(&file.path, manifest));
-        !folder.has_same(&file.path, &content) || included.any(|path| !folder.has_same(&path, &file.open(&path)))
-    };
+fn changed_files(states @ States { now, then, .. }: States<'_>) -> BTreeSet<&Path> {
     let locks = now.files.iter().chain(&then.files).filter(|file| lock_family(&file.path).is_some());
     let files = now.compared.iter().chain(&now.excluded_manifests).chain(&then.compared).chain(locks);
-    files.filter(is_changed).map(|file| file.path.as_path()).collect()
+    files.filter(|file| !states.is_unchanged(file)).map(|file| file.path.as_path()).collect()
 }
 
 /// Returns an item for each lock file that loses packages for no visible reason. Any other removal that may be incomplete gets a note.
-fn of_removals(folder: &Earlier, now: &Found, changed: &BTreeSet<&Path>, notes: &mut BTreeSet<String>) -> Vec<Item> {
+fn of_removals(
+    folder: &Earlier,
+    now: &Found,
+    changed: &BTreeSet<&Path>,
+    cargo_changes: &mut [CargoChange],
+    notes: &mut BTreeSet<String>,
+) -> Vec<Item> {
     let mut items = Vec::new();
     for lock in now.files.iter().filter(|file| changed.contains(file.path.as_path())) {
         let Some(Removal { names, needs_changed_manifest, required_by, strict_option }) = Removal::of(lock, folder) else { continue };
@@ -167,8 +174,12 @@ fn of_removals(folder: &Earlier, now: &Found, changed: &BTreeSet<&Path>, notes: 
         let is_still_required = required_by.iter().any(|parent| !loses_extras(parent, &manifests, lock, folder));
         let has_changed_manifest = manifests.iter().any(|manifest| may_need_less(manifest, lock, folder));
         let names = listed(&names);
-        if is_still_required || (needs_changed_manifest && !has_changed_manifest) {
-            items.push(for_review(lock, format!("it drops the pin of {names} for no visible reason, so a client may install any version")));
+        let item = (is_still_required || (needs_changed_manifest && !has_changed_manifest))
+            .then(|| for_review(lock, format!("it drops the pin of {names} for no visible reason, so a client may install any version")));
+        if let Some(change) = cargo_changes.iter_mut().find(|change| change.lock_file() == lock.path) {
+            change.removal = item;
+        } else if let Some(item) = item {
+            items.push(item);
         } else {
             let file = lock.path.display();
             notes.insert(format!(
@@ -177,9 +188,4 @@ fn of_removals(folder: &Earlier, now: &Found, changed: &BTreeSet<&Path>, notes: 
         }
     }
     items
-}
-
-pub(crate) fn listed(names: &BTreeSet<String>) -> String {
-    let shown: Vec<_> = names.iter().take(NAMED_MAX).map(|name| format!("`{name}`")).collect();
-    format!("{}{}", shown.join(", "), if names.len() > NAMED_MAX { " and more" } else { "" })
 }

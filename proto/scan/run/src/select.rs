@@ -2,6 +2,7 @@
 
 pub(crate) mod actions;
 pub mod against;
+mod crates;
 pub mod files;
 pub(crate) mod named;
 pub mod project;
@@ -47,6 +48,8 @@ pub struct VerdictAudit<'a> {
     pub python: Option<&'a str>,
     /// The policy under which the verdicts are counted.
     pub policy: &'a Policy,
+    /// Whether the user allows requests to the registries' indexes.
+    pub asks_index: bool,
 }
 
 /// Selects the packages of `quorate scan` or `quorate-node audit`.
@@ -80,6 +83,7 @@ pub(crate) async fn for_scan(
     let settings = options.settings()?;
     audit.exclusion = settings.exclusion()?;
     let mut selection = audit.read(named)?;
+    crates::ask_indexes(&mut selection, invocation, workspace).await?;
     tell(&selection.notes);
     actions::skip_running(&mut selection.items);
     actions::skip_running(&mut selection.unchanged_actions);
@@ -108,8 +112,11 @@ pub(crate) async fn for_verdicts(
     audit: VerdictAudit<'_>,
     workspace: &LazyWorkspace<'_>,
 ) -> anyhow::Result<Start> {
-    let VerdictAudit { installed, python, policy } = audit;
+    let VerdictAudit { installed, python, policy, asks_index } = audit;
     let mut selection = invocation.options.audit.read(installed)?;
+    if asks_index {
+        crates::ask_indexes(&mut selection, invocation, workspace).await?;
+    }
     tell(&selection.notes);
     if selection.items.is_empty() {
         return Ok(Start::Reported(Box::new(selection.comparison.mark(Report::of_decisions(Vec::new(), policy.digest())))));

@@ -80,6 +80,12 @@ impl CrateRegistry {
             .ok_or_else(|| no_release(package))
     }
 
+    pub(crate) async fn index_line(&self, package: &Purl) -> Result<String, ListError> {
+        let registry = self.client_for(package).await?;
+        let lines = self.lines(&registry, package, Currency::Now).await?;
+        Ok(release::choose(&lines, package, registry.index().as_str())?.text.clone())
+    }
+
     /// Returns a client for this machine's default cargo registry.
     pub async fn usual(&self) -> Result<Client, address::AddressError> {
         let configured = self.services.configured(PackageType::Cargo);

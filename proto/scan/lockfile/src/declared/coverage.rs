@@ -7,10 +7,11 @@ use pep508_rs::pep440_rs::VersionSpecifiers;
 use quorate_proto::PackageType;
 use serde_json::Value;
 
+use super::recorded::Recorded;
 use super::{Declared, MARKER_BYTES_MAX, Manifest, Role, overridden_by, split_requirement};
 use crate::npm::{is_in_range, is_local};
 use crate::python::normal;
-use crate::syntax::{from_toml, from_yaml, members};
+use crate::syntax::{from_yaml, members};
 use crate::unanswered::{installed_for, npm_document};
 use crate::{Entry, Source};
 
@@ -25,7 +26,7 @@ pub struct Locked {
     /// The packages that are downloaded.
     versions: Versions,
     /// The packages in local directories.
-    local: Versions,
+    local: BTreeSet<String>,
     /// The packages that do not come from the default registry.
     from_elsewhere: BTreeSet<String>,
     /// The text of the file, without its comment lines.
@@ -43,8 +44,8 @@ enum Client {
     Yarn,
     Pnpm,
     Bun,
-    /// uv needs the extras too.
-    Uv,
+    /// uv needs the extras and platforms too.
+    Uv(Recorded),
     Other,
 }
 
@@ -62,6 +63,8 @@ pub struct Place<'a> {
     pub roots: Vec<&'a Manifest>,
     /// The project's packages.
     pub own: &'a OwnPackages,
+    /// Whether a requirements file installs the manifest, so that pip adds whatever that file lacks.
+    pub is_resolved_by_pip: bool,
 }
 
 impl OwnPackages {
@@ -70,6 +73,11 @@ impl OwnPackages {
         if let Some((name, version)) = manifest.own() {
             self.0.entry(comparable(manifest.kind, name)).or_default().push(version.map(str::to_owned));
         }
+    }
+
+    /// Returns whether one of them is the Python package with this name.
+    pub fn has_python_package(&self, name: &str) -> bool {
+        self.0.contains_key(&normal(name))
     }
 }
 
@@ -81,15 +89,15 @@ impl Locked {
             "yarn.lock" => Client::Yarn,
             "bun.lock" => Client::Bun,
             _ if file_name.starts_with("pnpm-lock.") => Client::Pnpm,
-            _ if file_name == "uv.lock" || (kind == PackageType::Pypi && is_lock_of_uv(text)) => Client::Uv,
+            _ if file_name == "uv.lock" || (kind == PackageType::Pypi && is_lock_of_uv(text)) => Client::Uv(Recorded::of(text)),
             _ => Client::Other,
         };
         let has_unread_entries = entries.as_ref().is_none_or(|entries| entries.iter().any(|entry| entry.unread.is_some()));
-        let (mut versions, mut local, mut from_elsewhere) = (Versions::new(), Versions::new(), BTreeSet::new());
+        let (mut versions, mut local, mut from_elsewhere) = (Versions::new(), BTreeSet::new(), BTreeSet::new());
         for entry in entries.into_iter().flatten() {
             for name in entry.name.iter().chain(&entry.alias).map(|name| comparable(kind, name)) {
                 if entry.source == Some(Source::Path) {
-                    local.entry(name).or_default().push(entry.version.clone());
+                    local.insert(name);
                     continue;
                 }
                 let is_of_registry = entry.source == Some(Source::Registry);
@@ -107,14 +115,25 @@ impl Locked {
         &self.text
     }
 
+    /// Returns whether the file has a package of this name that is not a local one.
+    pub fn downloads(&self, name: &str) -> bool {
+        self.versions.contains_key(&comparable(self.kind, name))
+    }
+
     /// Returns whether an installation needs nothing new for `declared`.
     pub fn covers(&self, declared: &Declared, place: &Place<'_>) -> bool {
         let name = comparable(self.kind, &declared.name);
         match (&declared.role, &self.client) {
-            (Role::Feature(extra), Client::Uv) => self.text.contains(&format!("\"{extra}\"")),
-            (Role::Feature(_), _) => self.kind != PackageType::Cargo,
+            (Role::Use { extra, marker }, Client::Uv(recorded)) => {
+                recorded.has_requirement(place.manifest, &name, extra.as_deref(), marker)
+            }
+            (Role::Use { extra: Some(extra), .. }, _) if place.is_resolved_by_pip => self.text.lines().any(|line| {
+                let (pinned, rest) = split_requirement(line);
+                normal(pinned) == name
+                    && rest.split_once(']').is_some_and(|(extras, _)| extras.split(['[', ',', ' ']).any(|one| normal(one) == *extra))
+            }),
             // Yarn installs no peer dependencies.
-            (Role::Peer, Client::Yarn) => true,
+            (Role::Use { .. }, _) | (Role::Peer, Client::Yarn) => true,
             (Role::Conditional, _) if !self.versions.contains_key(&name) => !self.has_unread_entries,
             _ if self.is_local(declared, &name, place) || self.is_overridden(declared, place) => true,
             _ => {
@@ -123,16 +142,22 @@ impl Locked {
         }
     }
 
+    /// Returns a requirement of Python itself, if a workspace supports platforms or versions of it that uv has not resolved.
+    pub fn wider_support(&self, workspace: &[&Manifest], roots: &[&Manifest]) -> Option<Declared> {
+        let Client::Uv(recorded) = &self.client else { return None };
+        Some(Declared::of_use("python", None, &recorded.wider_support(workspace, roots)?))
+    }
+
     /// Returns the overrides that pnpm or uv has recorded in this file, and that the `roots` no longer have. The client then resolves again.
     pub fn removed_overrides(&self, roots: &[&Manifest]) -> Vec<Declared> {
-        let names: Vec<_> = match self.client {
+        let names: Vec<_> = match &self.client {
             Client::Pnpm if self.text.contains("overrides") => {
                 let kept: BTreeSet<_> = roots.iter().flat_map(|root| root.overrides()).map(|(key, _)| key).collect();
                 let documents = from_yaml::<Value>(&self.text).unwrap_or_default();
                 let keys = documents.iter().flat_map(|lock| members(&lock["overrides"])).map(|(key, _)| key.as_str());
                 keys.filter(|key| !kept.contains(key)).map(|key| overridden_by(key).to_owned()).collect()
             }
-            Client::Uv if self.text.contains("overrides") => {
+            Client::Uv(Recorded { lock, .. }) if self.text.contains("overrides") => {
                 let with_marker = |name: &str, marker: &str| {
                     (
                         normal(name),
@@ -142,7 +167,6 @@ impl Locked {
                 let lines = roots.iter().flat_map(|root| root.uv_overrides());
                 let kept: Vec<_> =
                     lines.map(|line| with_marker(split_requirement(line).0, line.split_once(';').unwrap_or_default().1)).collect();
-                let lock: Value = from_toml(&self.text).unwrap_or_default();
                 let recorded = lock["manifest"]["overrides"].as_array().into_iter().flatten();
                 let recorded =
                     recorded.filter_map(|one| Some(with_marker(one["name"].as_str()?, one["marker"].as_str().unwrap_or_default())));
@@ -168,17 +192,9 @@ impl Locked {
             Client::Npm(lock) => is_own && installed_for(&place.member, name, lock).is_some_and(|entry| entry["link"] == true),
             Client::Yarn | Client::Bun => is_own,
             Client::Pnpm => is_own && (declared.role == Role::Peer || self.has_link(declared)),
-            Client::Uv | Client::Other => {
-                // Cargo goes back to the registry if a patch has no matching version.
-                let is_match = self.kind != PackageType::Cargo
-                    || is_own
-                    || (!place.own.0.contains_key(name) && self.has_match(&self.local, name, declared));
-                self.local.contains_key(name)
-                    && is_match
-                    && place.roots.iter().chain([&place.manifest]).any(|one| {
-                        one.has_local_source_of(name)
-                            || one.own().is_some_and(|(own, _)| self.kind == PackageType::Pypi && normal(own) == name)
-                    })
+            Client::Uv(_) | Client::Other => {
+                let leads_to_it = |one: &&Manifest| one.has_local_source_of(name) || one.own().is_some_and(|(own, _)| normal(own) == name);
+                self.local.contains(name) && place.roots.iter().chain([&place.manifest]).any(leads_to_it)
             }
         }
     }
@@ -208,7 +224,7 @@ impl Locked {
                 (Client::Yarn, false) => &["/resolutions"],
                 (Client::Pnpm, false) => &["/pnpm/overrides", "/resolutions"],
                 (Client::Bun, false) => &["/overrides", "/resolutions"],
-                (Client::Uv, _) => {
+                (Client::Uv(_), _) => {
                     return is_locked
                         && root.uv_overrides().any(|line| !line.contains(';') && normal(split_requirement(line).0) == normal(name));
                 }
@@ -261,7 +277,6 @@ impl Locked {
         let Some(version) = version.filter(|_| !range.is_empty()) else { return true };
         let answer = match self.kind {
             PackageType::Npm => is_in_range(version, range),
-            PackageType::Cargo => semver::VersionReq::parse(range).ok().zip(version.parse().ok()).map(|(range, it)| range.matches(&it)),
             _ => range.parse::<VersionSpecifiers>().ok().zip(version.parse().ok()).map(|(range, it)| range.contains(&it)),
         };
         answer == Some(true)

@@ -1,15 +1,30 @@
 //! Reads dependencies on local directories, and what the manifests in those directories add to an installation.
 
+use std::path::Path;
+
 use quorate_proto::PackageType;
 use serde_json::{Value, json};
 
-use super::{CARGO_TABLES, Manifest, Role, split_requirement};
+use super::{Manifest, split_requirement};
+use crate::Source;
 use crate::python::normal;
-use crate::syntax::members;
+use crate::syntax::strings;
+
+/// The tables in which a dependency can name a directory.
+const SOURCE_TABLES: [&str; 6] = [
+    "/dependencies",
+    "/devDependencies",
+    "/optionalDependencies",
+    "/workspace/dependencies",
+    "/tool/uv/sources",
+    "/tool/poetry/dependencies",
+];
+/// What precedes a relative path in a Python requirement, for PDM, Hatch and pip.
+const PATH_PREFIXES: [&str; 4] = ["${PROJECT_ROOT}/", "{root:uri}/", "file://", "file:"];
 
 /// The keys that clients read only in a project's own manifests, each with the table that contains it.
 const PROJECT_KEYS: [(&str, &[&str]); 4] = [
-    ("", &["dev-dependencies", "dev_dependencies", "workspace", "patch", "dependency-groups"]),
+    ("", &["dependency-groups"]),
     ("", &["devDependencies", "overrides", "resolutions", "pnpm", "packageManager"]),
     ("/tool/uv", &["dev-dependencies", "override-dependencies", "constraint-dependencies"]),
     ("/tool/pdm", &["dev-dependencies"]),
@@ -22,8 +37,35 @@ const REQUIREMENT_KEYS: [(&str, &[&str]); 3] = [
     ("/tool/uv", &["sources"]),
 ];
 
+/// What in a Python manifest can switch on an optional requirement of a local package, its own included.
+///
+/// A lock file lacks the optional requirements that are off, so that is harmless only while this stays the same.
+#[derive(Debug, Default, PartialEq, Eq, serde::Serialize)]
+pub struct Switches {
+    /// The requirements that ask for extras of local packages.
+    pub requested: Vec<String>,
+    /// The packages in each of the manifest's extras.
+    extras: Vec<(String, Vec<String>)>,
+    /// Those among them that it also requires without an extra.
+    also_required: Vec<String>,
+}
+
 impl Manifest {
-    /// Lists the directories from which the manifest takes packages, relative to the manifest.
+    /// Returns a manifest that installs the local directories in a requirements file of pip, if it has any.
+    ///
+    /// pip resolves such paths from the project's directory, which is `levels` above the file.
+    pub fn of_pip_directories(text: &str, levels: usize) -> Option<Self> {
+        let lines: Vec<_> = text.lines().collect();
+        let entries = crate::read("requirements.txt", text.as_bytes()).ok()?.entries.into_iter();
+        let sources = entries.filter(|entry| entry.source == Some(Source::Path)).filter_map(|entry| {
+            let (line, location) = (lines.get(entry.line?.checked_sub(1)?)?.split(" #").next()?, entry.location?);
+            Some((line.to_owned(), json!({ "path": "../".repeat(levels) + path_in(line).unwrap_or(&location) })))
+        });
+        let sources = Some(sources.collect::<serde_json::Map<_, _>>()).filter(|sources| !sources.is_empty())?;
+        Some(Self { kind: PackageType::Pypi, document: json!({ "dependencies": sources }), is_yaml: false })
+    }
+
+    /// Lists the directories from which the manifest takes packages, relative to it. For a crate, [`crate::cargo::Summary`] has the full list.
     pub fn local_dependencies(&self) -> Vec<&str> {
         let sources = self.entries().flat_map(|(_, how)| how.as_array().map_or(std::slice::from_ref(how), Vec::as_slice));
         let directories = sources.filter_map(|how| match how.as_str() {
@@ -34,46 +76,22 @@ impl Manifest {
             }
             None => how["path"].as_str(),
         });
-        directories.collect()
+        directories.chain(self.requirement_lines().filter_map(path_in)).collect()
     }
 
-    /// Describes everything in the manifest that can switch on an optional requirement of a local package, its own included.
-    ///
-    /// A lock file lacks the optional requirements that are off, so that is harmless only while this value stays the same.
-    pub fn switches(&self) -> Value {
-        let entries: Vec<_> = self.entries().filter(|(_, how)| how["path"].is_string() || how["optional"] == true).collect();
-        let switches = entries
-            .iter()
-            .map(|(key, how)| json!([key, how["features"], how["default-features"], how["default_features"], how["optional"]]));
-        let extras = self.members("/project/optional-dependencies").map(|(extra, lines)| (extra, names_in(lines).collect::<Vec<_>>()));
-        let extras: Vec<_> = extras.collect();
+    /// Returns the switches of a Python manifest. `is_downloaded` says whether a package is not a local one.
+    pub fn switches(&self, is_downloaded: &dyn Fn(&str) -> bool) -> Switches {
+        let extras = self.members("/project/optional-dependencies").map(|(extra, lines)| (extra.clone(), names_in(lines).collect()));
+        let extras: Vec<(_, Vec<_>)> = extras.collect();
         let is_optional = |name: &String| extras.iter().any(|(_, names)| names.contains(name));
-        let also_required: Vec<_> = names_in(&self.document["project"]["dependencies"]).filter(is_optional).collect();
-        let is_local = |name: &str| self.entries().any(|(key, _)| normal(key) == normal(name));
-        let is_own = |name: &str| self.own().is_some_and(|(own, _)| normal(own) == normal(name));
-        let mut requested = self.declared();
-        requested.retain(|one| {
-            self.kind == PackageType::Pypi && matches!(one.role, Role::Feature(_)) && (is_local(&one.name) || is_own(&one.name))
-        });
-        json!([self.document["features"], switches.collect::<Vec<_>>(), extras, also_required, requested])
+        let also_required = names_in(&self.document["project"]["dependencies"]).filter(is_optional).collect();
+        let lines = self.requirement_lines().chain(self.entries().map(|(line, _)| line.as_str()));
+        let requested = lines.filter(|line| line.contains('[') && !is_downloaded(split_requirement(line).0));
+        Switches { requested: requested.map(str::to_owned).collect(), extras, also_required }
     }
 
-    /// Returns whether [`Self::declared`] lists the requirements. Without `[project]`, only a Python package's build tool knows them.
-    pub fn states_requirements(&self) -> bool {
-        self.kind != PackageType::Pypi || self.document["project"].is_object()
-    }
-
-    /// Returns whether a Python package's build computes some of its dependencies.
-    pub fn has_dynamic_dependencies(&self) -> bool {
-        self.dynamic_keys().next().is_some()
-    }
-
-    /// Lists the entries of the tables in which a dependency can name a directory.
     fn entries(&self) -> impl Iterator<Item = (&String, &Value)> {
-        let roots = self.members("/target").map(|(_, target)| target).chain([&self.document]);
-        let tables = roots.flat_map(|root| CARGO_TABLES.map(|table| &root[table])).chain(self.members("/patch").map(|(_, table)| table));
-        let others = ["/devDependencies", "/optionalDependencies", "/tool/uv/sources"].into_iter().flat_map(|table| self.members(table));
-        tables.flat_map(members).chain(others)
+        SOURCE_TABLES.into_iter().flat_map(|table| self.members(table))
     }
 
     /// Returns the part of the manifest that applies if another project depends on it. Development dependencies are not installed then.
@@ -82,10 +100,11 @@ impl Manifest {
         self.without(&PROJECT_KEYS)
     }
 
-    /// Returns whether the manifest may give its own developers other packages than the `earlier` one, or than none.
+    /// Returns whether the manifest may give its own developers packages that the `earlier` one did not.
     pub fn differs_for_developers(&self, earlier: Option<&Self>) -> bool {
         let empty = Self { document: Value::Null, ..*self };
-        !self.without(&REQUIREMENT_KEYS).has_dependencies_of(&earlier.unwrap_or(&empty).without(&REQUIREMENT_KEYS))
+        let own = self.without(&REQUIREMENT_KEYS);
+        !earlier.into_iter().chain([&empty]).any(|other| own.has_dependencies_of(&other.without(&REQUIREMENT_KEYS)))
     }
 
     /// Returns a copy without these keys. Those of the top table are removed from cargo's tables for platforms too.
@@ -100,45 +119,29 @@ impl Manifest {
         Self { document, ..*self }
     }
 
-    /// Returns whether this is the root manifest of a cargo workspace.
-    pub fn is_workspace(&self) -> bool {
-        self.document["workspace"].is_object()
+    /// Returns whether this is the root of a cargo workspace that does not exclude the crate in a directory, which is relative to it.
+    pub fn is_workspace_for(&self, directory: &Path) -> bool {
+        let workspace = &self.document["workspace"];
+        let is_in = |list: &str| strings(&workspace[list]).any(|listed| directory.starts_with(listed.trim_start_matches("./")));
+        workspace.is_object() && (!is_in("exclude") || is_in("members"))
     }
 
-    /// Returns a copy in which the entries of a cargo workspace replace `workspace = true`. `root` is `levels` directories further up.
-    #[must_use]
-    pub fn inheriting_from(&self, root: &Self, levels: usize) -> Self {
-        let inherit = |tables: &mut Value| {
-            for name in CARGO_TABLES {
-                for (key, how) in tables.get_mut(name).and_then(Value::as_object_mut).into_iter().flatten() {
-                    let Some(shared) = root.document["workspace"]["dependencies"].get(key).filter(|_| how["workspace"] == true) else {
-                        continue;
-                    };
-                    let own = std::mem::replace(how, if shared.is_string() { json!({ "version": shared }) } else { shared.clone() });
-                    let Some(entry) = how.as_object_mut() else { continue };
-                    let features = [&own, shared].into_iter().filter_map(|table| table["features"].as_array()).flatten();
-                    entry.insert("features".to_owned(), features.cloned().collect());
-                    entry.extend(
-                        members(&own)
-                            .filter(|(key, _)| !["workspace", "features"].contains(&key.as_str()))
-                            .map(|(key, value)| (key.clone(), value.clone())),
-                    );
-                    if let Some(path) = shared["path"].as_str() {
-                        entry.insert("path".to_owned(), ("../".repeat(levels) + path).into());
-                    }
-                }
-            }
-        };
-        let mut document = self.document.clone();
-        inherit(&mut document);
-        values_of(document.get_mut("target")).for_each(inherit);
-        Self { document, ..*self }
+    /// Returns the directory of a crate's workspace, if its manifest names one.
+    pub fn named_workspace(&self) -> Option<&str> {
+        self.document["package"]["workspace"].as_str()
     }
+}
+
+/// Returns the path in a Python requirement such as `helper @ file:///${PROJECT_ROOT}/../helper`.
+pub(super) fn path_in(requirement: &str) -> Option<&str> {
+    let (before, rest) = PATH_PREFIXES.iter().find_map(|prefix| requirement.split_once(prefix))?;
+    let is_in_other_url = before.trim_end_matches("file:///").contains([':', '+', ';']);
+    rest.split([' ', ';', '#', '[']).next().filter(|_| !is_in_other_url)
 }
 
 /// Returns the names in a list of Python requirements.
 fn names_in(lines: &Value) -> impl Iterator<Item = String> {
-    lines.as_array().into_iter().flatten().filter_map(Value::as_str).map(|line| normal(split_requirement(line).0))
+    strings(lines).map(|line| normal(split_requirement(line).0))
 }
 
 fn values_of(table: Option<&mut Value>) -> impl Iterator<Item = &mut Value> {

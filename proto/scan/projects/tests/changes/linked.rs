@@ -1,8 +1,12 @@
 //! Local dependencies, whose requirements a client resolves for the lock file of the project that installs them.
 
+use quorate_lockfile::cargo::{Index, IndexAnswer};
+
 use super::{NONE, Repository};
 
-const REGISTRY: &str = "registry+https://registry.example/index";
+const REGISTRY: &str = "registry+https://registry.example/crates.io-index";
+const UV_APP: (&str, &str) = ("app/pyproject.toml", "[project]\nname = 'app'\n[tool.uv.sources]\nhelper = { path = '../helper' }");
+const UV_LOCK: (&str, &str) = ("app/uv.lock", "version = 1\n[[package]]\nname = 'app'\nsource = { virtual = '.' }\n");
 
 fn manifest(name: &str, more: &str) -> String {
     format!("[package]\nname = '{name}'\nversion = '1.0.0'\n{more}\n")
@@ -40,7 +44,11 @@ fn a_crate_outside_the_project_counts_although_it_has_its_own_lock_file() {
         repository.write(&[("helper/Cargo.toml", &manifest("helper", more))]);
         for root in ["", "app"] {
             let reasons = reasons(&repository, root);
-            assert_eq!(reasons.iter().any(|reason| reason.contains("app/Cargo.lock`")), counts, "{more} in `{root}`: {reasons:?}");
+            assert_eq!(
+                reasons.iter().any(|reason| reason.contains("app/Cargo.lock`: update the lock file")),
+                counts,
+                "{more} in `{root}`: {reasons:?}"
+            );
         }
         repository.commit();
         assert_eq!(repository.changed("app"), NONE, "{more}");
@@ -56,7 +64,7 @@ fn needs_review(files: &[(&str, &str)], (name, old, new): (&str, &str, &str)) ->
 }
 
 #[test]
-fn an_optional_requirement_of_a_local_crate_counts_when_a_feature_may_switch_it_on() {
+fn an_optional_requirement_of_a_local_crate_counts_when_a_feature_switches_it_on() {
     let app = "[dependencies]\nlib = '1'\nhelper = { path = '../libs/helper' }\nfork = '1'\n[patch.crates-io]\nfork = { path = '../fork' }";
     let helper = "[dependencies]\nother = { version = '1', optional = true }\ndeep = { workspace = true }\n[features]\ndefault = []";
     let files = [
@@ -64,7 +72,7 @@ fn an_optional_requirement_of_a_local_crate_counts_when_a_feature_may_switch_it_
         ("app/Cargo.lock", cargo_lock(&["app", "helper", "deep", "fork"])),
         ("libs/Cargo.toml", "[workspace.dependencies]\ndeep = { path = 'deep' }".to_owned()),
         ("libs/helper/Cargo.toml", manifest("helper", helper)),
-        ("libs/deep/Cargo.toml", manifest("deep", "")),
+        ("libs/deep/Cargo.toml", manifest("deep", &format!("{OPTIONAL}\n[features]\na = ['dep:other']"))),
         ("fork/Cargo.toml", manifest("fork", "")),
     ];
     let files = files.each_ref().map(|(name, text)| (*name, text.as_str()));
@@ -73,6 +81,7 @@ fn an_optional_requirement_of_a_local_crate_counts_when_a_feature_may_switch_it_
         (("libs/helper/Cargo.toml", "1.0.0", "1.0.1"), false),
         (("app/Cargo.toml", "helper' }", "helper', features = ['other'] }"), true),
         (("libs/helper/Cargo.toml", "[]", "['other']"), true),
+        (("libs/helper/Cargo.toml", "[]", "[]\nunused = ['other']"), false),
         (("libs/helper/Cargo.toml", ", optional = true", ""), true),
         (("libs/helper/Cargo.toml", "workspace = true", "workspace = true, features = ['a']"), true),
         (("libs/Cargo.toml", "'deep' }", "'deep', features = ['a'] }"), true),
@@ -139,6 +148,7 @@ fn a_local_dependency_whose_requirements_cannot_be_read_needs_a_review_when_it_c
     let poetry = "[tool.poetry]\nversion = '1'\n[tool.poetry.dependencies]\nlib = '1'";
     for (name, text, old, new, counts) in [
         ("setup.py", "setup(install_requires=['lib'])", "lib", "other", true),
+        ("setup.py", "setup(install_requires=['lib'], version='1')", "1", "2", false),
         ("setup.py", "setup(version='1')", "1", "2", false),
         ("setup.cfg", "[options]\nzip_safe = 1", "zip_safe = 1", "install_requires = other", true),
         ("pyproject.toml", poetry, "lib", "other", true),
@@ -148,11 +158,7 @@ fn a_local_dependency_whose_requirements_cannot_be_read_needs_a_review_when_it_c
         ("pyproject.toml", "[project]\ndependencies = []", "dependencies = []", "\"d\\u0065p\\u0065ndencies\" = ['other'", true),
     ] {
         let helper = format!("helper/{name}");
-        let files = [
-            ("app/pyproject.toml", "[project]\nname = 'app'\n[tool.uv.sources]\nhelper = { path = '../helper' }"),
-            ("app/uv.lock", "version = 1\n[[package]]\nname = 'app'\nsource = { virtual = '.' }\n"),
-            (&helper, text),
-        ];
+        let files = [UV_APP, UV_LOCK, (&helper, text)];
         assert_eq!(needs_review(&files, (&helper, old, new)), counts, "{name}: {new}");
         assert!(!needs_review(&files, ("app/pyproject.toml", "'app'", "'app'\nversion = '2'")), "{name}");
     }
@@ -179,29 +185,63 @@ fn a_new_default_feature_counts_from_the_top_of_the_repository() {
 }
 
 #[test]
-fn the_acceptance_of_an_unused_optional_requirement_ends_when_it_is_switched_on() {
+fn a_new_optional_requirement_of_a_crate_counts_only_when_it_is_switched_on() {
     let repository = with_helper("");
-    let digests =
-        |root| repository.changes(root).project.items.iter().filter_map(|item| item.entry.reviewable_digest()).collect::<Vec<_>>();
     repository.write(&[("helper/Cargo.toml", &manifest("helper", OPTIONAL))]);
-    let accepted = ["", "app"].map(|root| (root, digests(root)));
+    assert_eq!(["", "app"].map(|root| repository.changed(root)), [NONE; 2]);
     repository.write(&[("app/Cargo.toml", &manifest("app", "[dependencies]\nhelper = { path = '../helper', features = ['other'] }"))]);
-    for (root, accepted) in accepted {
-        assert!(!accepted.is_empty() && digests(root).iter().any(|digest| !accepted.contains(digest)), "{root}");
+    assert_eq!(["", "app"].map(|root| repository.changed(root)), [["unread Cargo.toml"]; 2]);
+}
+
+#[test]
+fn a_new_feature_needs_a_review_without_an_index_and_cannot_be_accepted_if_the_index_fails() {
+    let repository = with_helper("[dependencies]\nlib = '1'");
+    repository.write(&[("helper/Cargo.toml", &manifest("helper", "[dependencies]\nlib = '1'\n[features]\ndefault = ['lib/more']"))]);
+    assert!(matches!(&reasons(&repository, "app")[..], [reason] if reason.contains("switches on `lib/more`")));
+    let change = repository.changes("app").cargo_changes.pop().unwrap();
+    let lib = change.questions(&Index::new()).pop_first().unwrap();
+    for (answer, is_reviewable) in
+        [(IndexAnswer::NotAsked, true), (IndexAnswer::Absent, false), (IndexAnswer::Failed(String::new()), false)]
+    {
+        let items = change.findings(&[(lib.clone(), answer)].into()).items;
+        assert!(matches!(&items[..], [item] if item.entry.reviewable_digest().is_some() == is_reviewable), "{items:?}");
     }
+}
+
+#[test]
+fn the_current_lock_file_of_another_project_does_not_hide_an_outdated_one() {
+    let repository = with_helper("");
+    let lock = cargo_lock(&["helper"]).replace("lib", "other");
+    repository.write(&[("Cargo.toml", "[workspace]\nmembers = ['helper']\nexclude = ['app']"), ("Cargo.lock", &lock)]);
+    repository.commit();
+    repository.write(&[("helper/Cargo.toml", &manifest("helper", "[dependencies]\nlib = '1'"))]);
+    assert_eq!(repository.changed(""), ["unread Cargo.toml"]);
+}
+
+#[cfg(unix)]
+#[test]
+fn a_project_with_too_many_local_packages_does_not_pass() {
+    let entries = (0..5_001).map(|number| (format!("p{number}"), format!("file:../p{number}")));
+    let app = serde_json::json!({ "dependencies": entries.collect::<serde_json::Value>() }).to_string();
+    let repository = Repository::with(&[("app/package.json", &app), ("app/yarn.lock", "# yarn lockfile v1\n"), ("one/package.json", "{}")]);
+    for number in 0..5_001 {
+        std::os::unix::fs::symlink("one", repository.path(&format!("p{number}"))).unwrap();
+    }
+    let items = repository.changes("app").project.items;
+    assert!(matches!(&items[..], [item] if item.entry.unread.as_ref().unwrap().contains("more than 5000")), "{items:?}");
 }
 
 #[test]
 fn an_acceptance_does_not_cover_the_lock_file_of_another_project() {
     let repository = with_helper("");
     let digests = || repository.changes("").project.items.iter().filter_map(|item| item.entry.reviewable_digest()).collect::<Vec<_>>();
-    repository.write(&[("helper/Cargo.toml", &manifest("helper", OPTIONAL))]);
+    repository.write(&[("helper/Cargo.toml", &manifest("helper", "[dependencies]\nother = '1'"))]);
     let accepted = digests();
     repository.write(&[
         ("second/Cargo.toml", &manifest("second", "[dependencies]\nhelper = { path = '../helper' }")),
         ("second/Cargo.lock", &cargo_lock(&["second", "helper"])),
     ]);
-    assert!(matches!((&accepted[..], &digests()[..]), ([then], [now]) if then != now), "{accepted:?}");
+    assert!(matches!((&accepted[..], &digests()[..]), ([then], [same, new]) if then == same && then != new), "{accepted:?}");
 }
 
 #[test]
@@ -214,29 +254,74 @@ fn a_local_dependency_needs_its_own_lock_file_only_for_what_its_developers_insta
 }
 
 #[test]
-fn the_files_from_which_a_local_python_package_takes_its_requirements_count() {
+fn the_files_from_which_a_local_python_package_may_take_its_requirements_count() {
     let dynamic = "[project]\nname = 'helper'\ndynamic = ['dependencies']\n";
     let setuptools = format!("{dynamic}[tool.setuptools.dynamic]\ndependencies.file = ['lists/runtime']");
     let hatch = format!("{dynamic}[tool.hatch.metadata.hooks.requirements_txt]\nfiles = ['requirements.in']");
-    let script = "setup(install_requires=read('requirements.txt'), long_description=read('CHANGES.txt'))";
-    for (name, text, list, counts) in [
-        ("pyproject.toml", &*setuptools, "lists/runtime", true),
-        ("pyproject.toml", &hatch, "requirements.in", true),
-        ("setup.py", script, "requirements.txt", true),
-        ("setup.py", script, "base.txt", true),
-        ("setup.py", script, "CHANGES.txt", false),
+    let script = "setup(install_requires=read('../shared/deps.txt'))";
+    // The scan ignores a new comment only in a file that it has read.
+    for (name, text, list, counts, comment_counts) in [
+        ("pyproject.toml", &*setuptools, "helper/lists/runtime", true, false),
+        ("pyproject.toml", &hatch, "helper/requirements.in", true, false),
+        ("pyproject.toml", dynamic, "helper/any", true, true),
+        ("setup.py", script, "helper/deps.py", true, true),
+        ("setup.py", script, "shared/deps.txt", true, true),
+        ("setup.py", script, "unrelated/deps.txt", false, false),
+        ("setup.py", "setup(**settings())", "helper/any", true, true),
+        ("setup.py", "setup(install_requires=['lib'] + more)", "helper/any", true, true),
+        ("setup.py", "setup(install_requires=['lib'], long_description=read('CHANGES.txt'))", "helper/CHANGES.txt", false, false),
+        ("setup.cfg", "[options]\ninstall_requires = file: deps", "helper/deps", true, true),
     ] {
-        let (helper, list) = (format!("helper/{name}"), format!("helper/{list}"));
-        let files = [
-            ("app/pyproject.toml", "[project]\nname = 'app'\n[tool.uv.sources]\nhelper = { path = '../helper' }"),
-            ("app/uv.lock", "version = 1\n[[package]]\nname = 'app'\nsource = { virtual = '.' }\n"),
-            ("helper/requirements.txt", "-r base.txt"),
-            (&helper, text),
-            (&list, "# none"),
-        ];
-        assert_eq!(needs_review(&files, (&list, "# none", "other")), counts, "{list}");
-        assert!(!needs_review(&files, (&list, "# none", "# nothing")), "{list}");
+        let helper = format!("helper/{name}");
+        let files = [UV_APP, UV_LOCK, (&helper, text), (list, "# none")];
+        assert_eq!(needs_review(&files, (list, "# none", "other")), counts, "{text}: {list}");
+        assert_eq!(needs_review(&files, (list, "# none", "# nothing")), comment_counts, "{text}: {list}");
     }
+}
+
+#[test]
+fn the_acceptance_of_a_computed_list_ends_when_the_list_or_the_lock_file_changes() {
+    let repository = Repository::with(&[UV_APP, UV_LOCK, ("helper/setup.py", "setup(install_requires=read())"), ("helper/deps", "")]);
+    let [one, other] = ["one", "other"].map(|name| {
+        repository.write(&[("helper/deps", name)]);
+        repository.changes("app").project.items[0].entry.reviewable_digest().unwrap()
+    });
+    assert_ne!(one, other);
+    repository.write(&[(UV_LOCK.0, &format!("revision = 2\n{}", UV_LOCK.1))]);
+    assert_ne!(repository.changes("app").project.items[0].entry.reviewable_digest(), Some(other));
+}
+
+#[test]
+fn only_data_files_count_for_the_build_of_the_project_itself() {
+    let script = "setup(install_requires=read('deps.txt'), long_description=read('README.md'))";
+    for (name, counts) in [("app/deps.txt", true), ("app/README.md", false), ("app/main.py", false), ("app/docs/notes.txt", false)] {
+        let files = [("app/pyproject.toml", "[project]\ndynamic = ['dependencies']"), UV_LOCK, ("app/setup.py", script), (name, "one")];
+        assert_eq!(needs_review(&files, (name, "one", "other")), counts, "{name}");
+    }
+}
+
+#[test]
+fn a_python_package_is_followed_however_it_is_named() {
+    let deep = ("deep/pyproject.toml", "[project]\nname = 'deep'\nversion = '1'\ndependencies = []");
+    for naming in [
+        ("helper/pyproject.toml", "[tool.poetry.dependencies]\ndeep = { path = '../deep' }"),
+        ("helper/pyproject.toml", "[project]\ndependencies = ['deep @ file:///${PROJECT_ROOT}/../deep']"),
+        ("helper/pyproject.toml", "[project]\ndependencies = ['deep @ {root:uri}/../deep']"),
+        ("app/requirements.txt", "-e ../deep"),
+        ("app/requirements/base.txt", "deep @ file:../deep"),
+    ] {
+        assert!(needs_review(&[UV_APP, UV_LOCK, naming, deep], (deep.0, "[]", "['other']")), "{naming:?}");
+        assert!(!needs_review(&[UV_APP, UV_LOCK, naming, deep], (deep.0, "'1'", "'2'")), "{naming:?}");
+    }
+}
+
+#[test]
+fn a_changed_setting_does_not_hide_an_outdated_lock_file() {
+    let repository = Repository::with(&[UV_APP, UV_LOCK]);
+    repository.write(&[("helper/pyproject.toml", "[project]\ndependencies = ['other']\n[build-system]\nrequires = ['builder']")]);
+    repository.git(&["add", "--all"]);
+    let found = reasons(&repository, "app");
+    assert!(matches!(&found[..], [setting, lock] if setting.contains("it changes") && lock.contains("`other`")), "{found:?}");
 }
 
 #[test]
@@ -263,11 +348,65 @@ fn a_workspace_that_reaches_beyond_the_scanned_directory_does_not_pass() {
         ("Cargo.lock", &cargo_lock(&["member"])),
         ("member/Cargo.toml", &manifest("member", "[dependencies]\nlib = '1'")),
         ("example/Cargo.toml", &manifest("example", "[dependencies]\nother = '1'")),
+        ("apart/Cargo.toml", &manifest("apart", "[workspace]\n[dependencies]\nmember = { path = '../member' }")),
         ("web/pnpm-workspace.yaml", "packages: ['../widgets/*']"),
         ("web/pnpm-lock.yaml", "lockfileVersion: '9.0'\n"),
     ]);
-    for (root, reason) in [("member", Some("above the scanned directory")), ("web", Some("members outside")), ("example", None)] {
+    for (root, reason) in
+        [("member", Some("above the scanned directory")), ("web", Some("members outside")), ("example", None), ("apart", None)]
+    {
         let found: Vec<_> = repository.changes(root).project.items.into_iter().filter_map(|item| item.entry.unread).collect();
         assert!(found.len() == reason.iter().len() && found.iter().zip(reason).all(|(found, it)| found.contains(it)), "{root}: {found:?}");
     }
+}
+
+#[test]
+fn a_platform_python_version_or_extra_counts_unless_uv_has_resolved_it() {
+    let manifest = r#"[project]
+name = "app"
+requires-python = ">=3.11"
+dependencies = ["lib[one]; sys_platform=='darwin'"]
+[tool.uv]
+environments = ["os_name=='posix'"]"#;
+    let lock = r#"version = 1
+requires-python = ">=3.11"
+supported-markers = ["os_name == 'posix'"]
+[[package]]
+name = "app"
+source = { virtual = "." }
+metadata.requires-dist = [{ name = "lib", extras = ["one"], marker = "sys_platform == 'darwin'" }]
+[[package]]
+name = "lib"
+version = "1"
+source = { registry = "https://registry.example/" }"#;
+    // An exported requirements file has no effect on what uv installs.
+    let files = [("app/pyproject.toml", manifest), ("app/uv.lock", lock), ("app/requirements.txt", "lib==1")];
+    for (old, new, counts) in [
+        ("; sys_platform=='darwin'", "", true),
+        ("'darwin'", "'darwin' and python_version < '3.13'", false),
+        ("[one]", "[one,app]", true),
+        ("[one]", ">=1", false),
+        ("[tool.uv]", "[tool.uv]\noverride-dependencies = ['lib[two]']", true),
+        ("3.11", "3.10", true),
+        (">=3.11", "==3.12.*", false),
+        ("environments", "# environments", true),
+    ] {
+        assert_eq!(needs_review(&files, ("app/pyproject.toml", old, new)), counts, "{old} becomes {new}");
+    }
+}
+
+#[test]
+fn a_new_extra_counts_if_pip_installs_the_manifest_and_its_file_does_not_name_the_extra() {
+    for (pins, counts) in [("-e .\nlib==1", true), ("-e .\nlib[one,two]==1", false), ("lib==1", false)] {
+        let files = [("app/pyproject.toml", "[project]\ndependencies = ['lib']"), ("app/requirements.txt", pins)];
+        assert_eq!(needs_review(&files, ("app/pyproject.toml", "lib", "lib[two]")), counts, "{pins}");
+    }
+}
+
+#[test]
+fn a_forgotten_lock_file_gives_one_finding_that_names_the_package() {
+    let repository = with_helper("");
+    repository.write(&[("app/Cargo.toml", &manifest("app", "[dependencies]\nother = '1'"))]);
+    let found = reasons(&repository, "");
+    assert!(matches!(&found[..], [reason] if reason.contains("`other`")), "{found:?}");
 }

@@ -4,6 +4,7 @@
 mod actions;
 #[cfg(unix)]
 mod boundary;
+mod cargo_oracle;
 mod history;
 mod linked;
 mod patches;

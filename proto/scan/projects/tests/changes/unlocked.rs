@@ -179,15 +179,10 @@ fn an_address_in_a_comment_covers_nothing() {
 }
 
 #[test]
-fn a_new_extra_counts_for_uv_and_a_new_feature_of_a_crate_gets_a_note() {
+fn a_new_extra_counts_for_uv() {
     let uv = "version = 1\n[[package]]\nname = 'lib'\nversion = '1.2.0'\nsource = { registry = 'https://registry.example/' }\n";
     let [before, after] = ["lib", "lib[socks]"].map(|line| format!("[project]\ndependencies = ['{line}']"));
     assert!(is_reported(&[("uv.lock", uv)], "pyproject.toml", &before, &after));
-
-    let cargo = "version = 3\n[[package]]\nname = 'lib'\nversion = '1.2.0'\nsource = 'sparse+https://registry.example/'\n";
-    let repository = Repository::with(&[("Cargo.lock", cargo), ("Cargo.toml", "[dependencies]\nlib = '1'")]);
-    repository.write(&[("Cargo.toml", "[dependencies]\nlib = { version = '1', features = ['a'] }")]);
-    assert!(repository.changes("").project.notes.iter().any(|note| note.contains("--locked")));
 }
 
 #[test]
@@ -280,10 +275,11 @@ fn settings_that_a_sparse_checkout_leaves_out_have_not_been_removed() {
 
 #[test]
 fn manifests_of_cargo_and_python_count_in_the_same_way() {
-    let cargo = "version = 3\n[[package]]\nname = 'lib'\nversion = '1.2.0'\nsource = 'sparse+https://registry.example/'\n";
+    let cargo = "version = 3\n[[package]]\nname = 'lib'\nversion = '1.2.0'\nsource = 'registry+https://registry.example/crates.io-index'\n";
     let locks = [("Cargo.lock", cargo), ("requirements.txt", "my_lib==1.2.0\n")];
     for (path, form, before, after, counts) in [
-        ("Cargo.toml", "[dependencies]\nlib = X", "'1'", "{ version = '1.1', features = ['a'] }", false),
+        ("Cargo.toml", "[dependencies]\nlib = X", "'1'", "{ version = '1.1', default-features = false }", false),
+        ("Cargo.toml", "[dependencies]\nlib = X", "'1'", "{ version = '1', registry = 'other' }", true),
         ("Cargo.toml", "[dependencies]\nlib = X", "'1'", "'1.2.1'", true),
         ("Cargo.toml", "[dependencies]\nlib = X", "'1'", "{ git = 'https://git.example/lib' }", true),
         ("pyproject.toml", "[project]\ndependencies = ['X']", "my-lib", "My.Lib[a] >=1.1, <2", false),
@@ -383,7 +379,11 @@ fn dynamic_dependencies_count_like_any_others() {
     let dynamic = "[project]\ndynamic = ['dependencies']\n";
     assert!(is_reported(&[lock], "pyproject.toml", "[project]\ndependencies = ['lib']", dynamic));
     let manifest = format!("{dynamic}[tool.setuptools.dynamic]\ndependencies = {{ file = ['deps.list'] }}");
-    for (list, expected) in [("# Ours.\nlib>=1\n", &NONE[..]), ("lib\nother\n", &["unread pyproject.toml"])] {
+    for (list, expected) in [
+        ("# Ours.\nlib>=1\n", &NONE[..]),
+        ("lib\nother\n", &["unread pyproject.toml"]),
+        ("lib\n-r more.list\n", &["unread pyproject.toml"]),
+    ] {
         let repository = Repository::with(&[lock, ("pyproject.toml", &manifest), ("deps.list", "lib\n")]);
         repository.write(&[("deps.list", list)]);
         assert_eq!(repository.changed(""), expected, "{list}");
@@ -521,9 +521,10 @@ fn an_unrelated_change_does_not_explain_a_removal() {
         assert_eq!(has_row(&before, &[("requirements.in", "lib"), ("requirements.txt", "lib==1.0\n")]), counts, "{earlier}");
     }
     let lock = "version = 3\n[[package]]\nname = 'lib'\nversion = '1.0.0'\nsource = 'sparse+https://registry.example/'\n";
-    let longer = lock.to_owned() + &lock.replace("version = 3", "").replace("lib", "core");
-    for (manifest, counts) in [("[package]\ndescription = 'old'", true), ("[features]\nmore = ['old']", false)] {
+    let longer = format!("{lock}dependencies = ['core']{}", lock.replace("version = 3", "").replace("lib", "core"));
+    for (table, counts) in [("[package]\ndescription = 'old'", true), ("[features]\nmore = ['old']", false)] {
+        let manifest = format!("{table}\n[dependencies]\nlib = {{ version = '1', registry = 'own' }}");
         let after = [("Cargo.lock", lock), ("Cargo.toml", &manifest.replace("old", "new"))];
-        assert_eq!(has_row(&[("Cargo.lock", &longer), ("Cargo.toml", manifest)], &after), counts, "{manifest}");
+        assert_eq!(has_row(&[("Cargo.lock", &longer), ("Cargo.toml", &manifest)], &after), counts, "{manifest}");
     }
 }

@@ -1,0 +1,119 @@
+//! Reads the requirements that a Python package leaves to its build, as far as that is possible without running the build.
+
+use quorate_proto::PackageType;
+use serde_json::{Value, json};
+
+use super::Manifest;
+use crate::syntax::{members, strings};
+
+/// The tables in which a build tool lists requirements in its own syntax.
+const TOOL_TABLES: [&str; 3] = ["/tool/poetry/dependencies", "/tool/flit/metadata", "/tool/hatch/metadata/hooks/uv-dynamic-versioning"];
+const SETUP_KEYWORDS: [&str; 3] = ["install_requires", "extras_require", "setup_requires"];
+
+impl Manifest {
+    /// Adds the requirements that setuptools or Hatch takes from other files. `read` gets a path that is relative to the manifest.
+    ///
+    /// The requirements stay unknown if a file cannot be read, or has an option such as `-r`.
+    #[must_use]
+    pub fn with_requirement_files(mut self, read: &dyn Fn(&str) -> Option<String>) -> Self {
+        let requirements_in = |setting: &Value| {
+            let texts: Vec<_> = strings(setting.get("file").unwrap_or(setting)).map(read).collect::<Option<_>>()?;
+            let lines = texts.iter().flat_map(|text| text.lines()).map(|line| line.split(" #").next().unwrap_or_default().trim());
+            let lines: Vec<_> = lines.filter(|line| !line.is_empty() && !line.starts_with('#')).collect();
+            (!texts.is_empty() && lines.iter().all(|line| !line.starts_with('-'))).then(|| json!(lines))
+        };
+        for key in self.dynamic_keys().map(str::to_owned).collect::<Vec<_>>() {
+            // A list under a key that is also dynamic does not say what the build does.
+            self.document["project"][&key] = Value::Null;
+            let of_hatch = &self.document["tool"]["hatch"]["metadata"]["hooks"]["requirements_txt"];
+            let of_hatch = if key == "dependencies" { of_hatch.get("files").or(of_hatch.get("filename")) } else { of_hatch.get(&key) };
+            // If both tools have a setting, it is not clear which one builds the package.
+            let Some(setting) = self.document["tool"]["setuptools"]["dynamic"].get(&key).xor(of_hatch) else { continue };
+            let requirements = if key == "dependencies" {
+                requirements_in(setting)
+            } else {
+                members(setting).map(|(extra, files)| Some((extra.clone(), requirements_in(files)?))).collect()
+            };
+            if let Some(requirements) = requirements {
+                self.document["project"][key] = requirements;
+            }
+        }
+        self
+    }
+
+    /// Returns whether `pyproject.toml` leaves some requirements to the build, even if they have been read from files.
+    pub fn has_dynamic_requirements(&self) -> bool {
+        self.dynamic_keys().next().is_some()
+    }
+
+    fn has_unknown_requirements(&self) -> bool {
+        self.dynamic_keys().any(|key| self.document["project"][key].is_null())
+    }
+
+    fn dynamic_keys(&self) -> impl Iterator<Item = &str> {
+        strings(&self.document["project"]["dynamic"]).filter(|key| key.ends_with("dependencies"))
+    }
+
+    /// Returns whether [`Self::declared`] lists all requirements. Otherwise only a Python package's build tool knows them.
+    pub fn states_requirements(&self) -> bool {
+        self.kind != PackageType::Pypi || (self.document["project"].is_object() && !self.has_unknown_requirements())
+    }
+
+    /// Returns whether `pyproject.toml` lists requirements in a build tool's own table.
+    pub fn has_requirements_for_tool(&self) -> bool {
+        TOOL_TABLES.iter().any(|table| self.document.pointer(table).is_some())
+    }
+
+    /// Returns whether a program computes requirements that `pyproject.toml` does not list in any form.
+    pub fn computes_requirements(&self) -> bool {
+        (self.has_unknown_requirements() && !self.has_requirements_for_tool()) || !self.document["build-system"]["backend-path"].is_null()
+    }
+
+    /// Returns the settings in which a build tool may be told where to find the requirements.
+    pub fn build_settings(&self) -> String {
+        let tools = &self.document["tool"];
+        let mut of_setuptools = tools["setuptools"]["dynamic"].as_object().cloned().unwrap_or_default();
+        of_setuptools.retain(|key, _| key.ends_with("dependencies"));
+        json!([
+            self.dynamic_keys().collect::<Vec<_>>(),
+            self.document["build-system"]["build-backend"],
+            tools["hatch"]["metadata"],
+            tools["pdm"]["build"],
+            of_setuptools
+        ])
+        .to_string()
+    }
+}
+
+/// Returns the parts of a `setup.py` or `setup.cfg` that list requirements, or `None` if it computes them or reads them from a file.
+pub fn literal_requirements<'t>(file_name: &str, text: &'t str) -> Option<Vec<&'t str>> {
+    let after_keywords = SETUP_KEYWORDS.iter().flat_map(|keyword| text.match_indices(keyword)).map(|(at, word)| &text[at + word.len()..]);
+    let parts: Vec<_> = if file_name == "setup.cfg" {
+        let sections = text.split("\n[");
+        sections.filter(|section| section.contains("require") && section.contains("options")).collect()
+    } else {
+        let has_hidden_arguments = text.split("**").skip(1).any(|rest| !rest.starts_with(['/', '*', '"', '\'']));
+        // pbr reads the requirements from files without being told to.
+        if has_hidden_arguments || text.contains("pbr") {
+            return None;
+        }
+        after_keywords.map(|rest| literal_argument(rest.trim_start().strip_prefix('=')?)).collect::<Option<_>>()?
+    };
+    parts.iter().all(|part| !part.contains("file:")).then_some(parts)
+}
+
+/// Returns the argument at the start of `code`, if it consists only of strings in lists and dictionaries.
+fn literal_argument(code: &str) -> Option<&str> {
+    let (mut characters, mut depth) = (code.char_indices(), 0_usize);
+    loop {
+        match characters.next()? {
+            (end, ',' | ')') if depth == 0 => return Some(&code[..end]),
+            (_, '[' | '{' | '(') => depth += 1,
+            (_, ']' | '}' | ')') => depth = depth.checked_sub(1)?,
+            (_, '#') => _ = characters.find(|(_, next)| *next == '\n')?,
+            (_, quote @ ('"' | '\'')) => _ = characters.find(|(_, next)| [quote, '\\'].contains(next)).filter(|(_, end)| *end == quote)?,
+            (_, other) if other.is_whitespace() || ",:".contains(other) => {}
+            _ => return None,
+        }
+    }
+}

@@ -1,0 +1,85 @@
+//! Compares the conditions of Python requirements with those for which uv has resolved a lock file.
+//!
+//! A locked package can need further packages on another platform, for another version of Python, or with an extra.
+
+use pep508_rs::MarkerTree;
+use pep508_rs::pep440_rs::VersionSpecifiers;
+use serde_json::Value;
+
+use super::{MARKER_BYTES_MAX, Manifest};
+use crate::python::normal;
+use crate::syntax::{from_toml, members, strings};
+
+/// The inputs of a resolution, as a lock file of uv records them.
+#[derive(Debug)]
+pub(super) struct Recorded {
+    pub(super) lock: Value,
+    /// The versions of Python that were resolved.
+    pythons: MarkerTree,
+}
+
+impl Recorded {
+    pub(super) fn of(text: &str) -> Self {
+        let lock: Value = from_toml(text).unwrap_or_default();
+        Self { pythons: pythons_in(&lock), lock }
+    }
+
+    /// Returns whether `manifest` has required the package `name`, and its `extra` if there is one, wherever `marker` holds.
+    pub(super) fn has_requirement(&self, manifest: &Manifest, name: &str, extra: Option<&str>, marker: &str) -> bool {
+        let own = manifest.own().map(|(own, _)| normal(own));
+        let package = self.lock["package"].as_array().into_iter().flatten().find(|package| package["name"].as_str() == own.as_deref());
+        let (list, groups) = match package {
+            Some(package) => (&package["metadata"]["requires-dist"], &package["metadata"]["requires-dev"]),
+            // A script and the root of a virtual workspace are not packages.
+            None => (&self.lock["manifest"]["requirements"], &self.lock["manifest"]["dependency-groups"]),
+        };
+        let of_settings = ["overrides", "constraints"].iter().filter(|_| extra.is_some()).map(|key| &self.lock["manifest"][key]);
+        let records = members(groups).map(|(_, group)| group).chain([list]).chain(of_settings).filter_map(Value::as_array).flatten();
+        let has_extra = |record: &&Value| extra.is_none_or(|extra| strings(&record["extras"]).any(|recorded| recorded == extra));
+        let records = records.filter(|record| record["name"] == name).filter(has_extra);
+        self.is_within(marker, &records.map(|record| record["marker"].as_str().unwrap_or_default()).collect::<Vec<_>>())
+    }
+
+    /// Describes the platforms and versions of Python that a workspace's manifests and settings support, if some were not resolved.
+    pub(super) fn wider_support(&self, workspace: &[&Manifest], roots: &[&Manifest]) -> Option<String> {
+        let mut pythons = MarkerTree::TRUE;
+        for member in workspace {
+            pythons.and(pythons_in(&member.document["project"]));
+        }
+        let environments: Vec<_> = roots.iter().flat_map(|root| strings(&root.document["tool"]["uv"]["environments"])).collect();
+        let resolved: Vec<_> = strings(&self.lock["supported-markers"]).collect();
+        let has_platforms =
+            resolved.is_empty() || (!environments.is_empty() && environments.iter().all(|one| self.is_within(one, &resolved)));
+        let is_resolved = has_platforms && pythons.is_disjoint(&self.pythons.negate());
+        (!is_resolved).then(|| format!("{}; {}", pythons.try_to_string().unwrap_or_default(), environments.join(" or ")))
+    }
+
+    /// Returns whether one of the `recorded` markers holds wherever `marker` does. An empty marker always holds.
+    fn is_within(&self, marker: &str, recorded: &[&str]) -> bool {
+        let Some(mut wanted) = parse(marker) else { return recorded.contains(&marker) };
+        wanted.and(self.pythons.clone());
+        let together = recorded.iter().map(|one| format!("({one})")).collect::<Vec<_>>().join(" or ");
+        let candidates = recorded.iter().copied().chain((!recorded.is_empty()).then_some(together.as_str()));
+        wanted.is_false() || candidates.filter_map(parse).any(|one| wanted.is_disjoint(&one.negate()))
+    }
+}
+
+/// Parses a marker, and takes every extra in it for switched on.
+fn parse(marker: &str) -> Option<MarkerTree> {
+    let tree = match marker.len() {
+        0 => MarkerTree::TRUE,
+        1..=MARKER_BYTES_MAX => marker.parse().ok()?,
+        _ => return None,
+    };
+    Some(tree.simplify_extras_with(|_| true))
+}
+
+/// Returns the marker for the versions of Python that the `requires-python` of a table allows.
+fn pythons_in(table: &Value) -> MarkerTree {
+    let bounds = table["requires-python"].as_str().and_then(|text| text.parse::<VersionSpecifiers>().ok()).into_iter().flatten();
+    let bounds = bounds.map(|bound| {
+        let wildcard = if bound.operator().is_star() { ".*" } else { "" };
+        format!("python_full_version {} '{}{wildcard}'", bound.operator(), bound.version())
+    });
+    parse(&bounds.collect::<Vec<_>>().join(" and ")).unwrap_or(MarkerTree::TRUE)
+}
