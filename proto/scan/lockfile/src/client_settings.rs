@@ -12,7 +12,7 @@ use serde_json::Value;
 
 use crate::declared::{is_script, script_metadata, split_requirement};
 use crate::python::normal;
-use crate::syntax::{from_toml, from_yaml};
+use crate::syntax::{from_toml, from_yaml, members};
 use crate::{decode, without_secrets};
 
 /// The names of the files that package clients read in a project's directory, or in one above it.
@@ -127,12 +127,49 @@ const PYTHON: Keys = Keys {
     exactly: &["cachedir", "cert", "forkstrategy", "nosources", "prerelease", "pypi", "repositories", "resolution", "source"],
 };
 
+/// The settings of uv that choose no package, or that the scan compares with the lock file. Any other one counts, because uv resolves
+/// again by itself after most changes to its settings.
+const UNDERSTOOD_OF_UV: &[&str] = &[
+    "add-bounds",
+    "build-backend",
+    "cache-keys",
+    "check-url",
+    "compile-bytecode",
+    "concurrent-builds",
+    "concurrent-downloads",
+    "concurrent-installs",
+    "constraint-dependencies",
+    "default-groups",
+    "dependency-groups",
+    "dev-dependencies",
+    "environments",
+    "link-mode",
+    "native-tls",
+    "no-build",
+    "no-build-package",
+    "no-cache",
+    "offline",
+    "override-dependencies",
+    "package",
+    "pip",
+    "publish-url",
+    "python-downloads",
+    "python-preference",
+    "reinstall",
+    "reinstall-package",
+    "required-version",
+    "sources",
+    "trusted-publishing",
+    "workspace",
+];
+
 enum Syntax {
     /// Each line has a key and a value.
     Lines(&'static Keys),
     Yaml(&'static Keys),
     /// The keys count in the tables at these JSON pointers.
     Toml(&'static Keys, &'static [&'static str]),
+    UvToml,
     /// A `.env` file, from which Bun takes its registry.
     Environment,
     /// The client runs the file, or the scan knows none of its keys.
@@ -177,8 +214,9 @@ impl Syntax {
             ".yarnrc.yml" | "pnpm-workspace.yaml" => Self::Yaml(&NPM),
             "bunfig.toml" => Self::Toml(&NPM, &["", "/install"]),
             "config" | "config.toml" if is_in(".cargo") => Self::Toml(&CARGO, &["", "/build", "/http"]),
-            "uv.toml" | "pdm.toml" | "poetry.toml" | "pipfile" => Self::Toml(&PYTHON, &["", "/pip", "/installer"]),
-            "pyproject.toml" => Self::Toml(&PYTHON, &["/tool/uv", "/tool/uv/pip", "/tool/poetry", "/tool/pdm"]),
+            "uv.toml" => Self::UvToml,
+            "pdm.toml" | "poetry.toml" | "pipfile" => Self::Toml(&PYTHON, &["", "/installer"]),
+            "pyproject.toml" => Self::Toml(&PYTHON, &["/tool/uv/pip", "/tool/poetry", "/tool/pdm"]),
             "pip.conf" | "pip.ini" => Self::Lines(&PYTHON),
             ".pnpmfile.cjs" | ".pnpmfile.mjs" | "pnpmfile.js" => Self::Whole,
             ".env" | ".env.local" | ".env.production" | ".env.production.local" => Self::Environment,
@@ -202,7 +240,12 @@ impl Syntax {
             },
             Self::Toml(keys, tables) => {
                 let document = from_toml(&text).ok()?;
-                Some(keys.in_tables(&document, tables).into_iter().chain(unusual_build_requirements(&document)).collect())
+                let of_python = unusual_build_requirements(&document).chain(settings_of_uv(&document["tool"]["uv"], "tool.uv."));
+                Some(keys.in_tables(&document, tables).into_iter().chain(of_python).collect())
+            }
+            Self::UvToml => {
+                let document = from_toml(&text).ok()?;
+                Some(settings_of_uv(&document, "").chain(PYTHON.in_tables(&document, &["/pip"])).collect())
             }
             // Any other line can change the value, through a variable or through quotes.
             Self::Environment => {
@@ -254,6 +297,11 @@ impl Keys {
         }
         settings
     }
+}
+
+fn settings_of_uv(table: &Value, prefix: &str) -> impl Iterator<Item = (String, String)> {
+    let counted = members(table).filter(|(key, _)| !UNDERSTOOD_OF_UV.contains(&key.as_str()));
+    counted.map(move |(key, value)| (format!("{prefix}{key}"), value.to_string()))
 }
 
 /// Returns a setting for each build requirement that is unusual or has an address. Its versions do not count, because none is pinned.

@@ -71,6 +71,21 @@ enum Role {
         extra: Option<String>,
         marker: String,
     },
+    /// A setting for which the lock file was not resolved, with its value.
+    Setting(String),
+}
+
+/// What a [`Declared`] is about.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Subject {
+    /// The versions or the source of a package.
+    Version,
+    /// A setting of the project, whose key takes the place of a package's name.
+    Setting,
+    /// An extra of a Python package.
+    Extra,
+    /// The platforms on which a Python package is used.
+    Platforms,
 }
 
 impl Manifest {
@@ -132,6 +147,11 @@ impl Manifest {
         lists.into_iter().filter_map(|list| self.document.pointer(list)?.as_array()).flatten().filter_map(Value::as_str)
     }
 
+    /// Lists the patterns of the directories that a workspace of uv does not take for members.
+    pub fn excluded_members(&self) -> impl Iterator<Item = &str> {
+        strings(&self.document["tool"]["uv"]["workspace"]["exclude"])
+    }
+
     /// Lists the packages whose versions the manifest overrides.
     pub fn overridden(&self) -> impl Iterator<Item = String> {
         self.overrides().map(|(key, _)| overridden_by(key).to_owned())
@@ -174,13 +194,13 @@ impl Manifest {
     /// Poetry's own ranges are left out, because Poetry refuses a lock file that is older than they are.
     fn of_python(&self) -> BTreeSet<Declared> {
         let mut all: BTreeSet<_> =
-            self.requirement_lines().filter(|line| self.may_apply(line)).flat_map(Declared::of_requirement).collect();
+            self.requirements().filter(|line| self.may_apply(line)).flat_map(|line| Declared::of_requirement(&line)).collect();
         for list in ["/tool/uv/override-dependencies", "/tool/uv/constraint-dependencies"] {
             let lines = self.document.pointer(list).and_then(Value::as_array).into_iter().flatten().filter_map(Value::as_str);
-            let declared = lines.flat_map(Declared::of_requirement).filter(|declared| !declared.is_of_platforms());
-            all.extend(
-                declared.map(|declared| if declared.is_use() { declared } else { Declared { role: Role::Conditional, ..declared } }),
-            );
+            let declared = lines.flat_map(Declared::of_requirement).filter(|declared| declared.subject() != Subject::Platforms);
+            all.extend(declared.map(|declared| {
+                if declared.subject() == Subject::Extra { declared } else { Declared { role: Role::Conditional, ..declared } }
+            }));
         }
         for (name, how) in self.members("/tool/uv/sources").chain(self.members("/tool/poetry/dependencies")) {
             all.extend(how.as_array().map_or(std::slice::from_ref(how), Vec::as_slice).iter().flat_map(|how| places(name, how)));
@@ -188,11 +208,29 @@ impl Manifest {
         all
     }
 
+    /// Lists the Python requirements. One in a dependency group for certain versions of Python gets a marker that says so.
+    fn requirements(&self) -> impl Iterator<Item = String> {
+        self.requirement_lists().flat_map(|(group, list)| {
+            let pythons =
+                group.and_then(|group| recorded::pythons_in(&self.document["tool"]["uv"]["dependency-groups"][group]).try_to_string());
+            strings(list).map(move |line| match (&pythons, line.split_once(';')) {
+                (None, _) => line.to_owned(),
+                (Some(pythons), None) => format!("{line}; {pythons}"),
+                (Some(pythons), Some((package, marker))) => format!("{package}; ({marker}) and ({pythons})"),
+            })
+        })
+    }
+
     fn requirement_lines(&self) -> impl Iterator<Item = &str> {
-        let groups = ["/project/optional-dependencies", "/dependency-groups", "/tool/pdm/dev-dependencies"];
-        let groups = groups.into_iter().flat_map(|table| self.members(table)).map(|(_, list)| list);
-        let lists = ["/project/dependencies", "/tool/uv/dev-dependencies"];
-        lists.into_iter().filter_map(|list| self.document.pointer(list)).chain(groups).flat_map(strings)
+        self.requirement_lists().flat_map(|(_, list)| strings(list))
+    }
+
+    /// Returns the lists of Python requirements, each with its name if it is a dependency group.
+    fn requirement_lists(&self) -> impl Iterator<Item = (Option<&String>, &Value)> {
+        let tables = ["/project/optional-dependencies", "/tool/pdm/dev-dependencies"].into_iter().flat_map(|table| self.members(table));
+        let lists = ["/project/dependencies", "/tool/uv/dev-dependencies"].into_iter().filter_map(|list| self.document.pointer(list));
+        let groups = self.members("/dependency-groups").map(|(group, list)| (Some(group), list));
+        tables.map(|(_, list)| list).chain(lists).map(|list| (None, list)).chain(groups)
     }
 
     /// Returns whether the marker of a requirement can be true for a version of Python and an environment that the project supports.
@@ -224,14 +262,18 @@ impl Manifest {
 }
 
 impl Declared {
-    /// Returns whether this is about the extras or platforms with which a package is used, and not about its version.
-    pub const fn is_use(&self) -> bool {
-        matches!(self.role, Role::Use { .. })
+    /// Returns what the declaration is about.
+    pub const fn subject(&self) -> Subject {
+        match self.role {
+            Role::Use { extra: Some(_), .. } => Subject::Extra,
+            Role::Use { extra: None, .. } => Subject::Platforms,
+            Role::Setting(_) => Subject::Setting,
+            _ => Subject::Version,
+        }
     }
 
-    /// Returns whether this is only about the platforms on which a package is used.
-    pub const fn is_of_platforms(&self) -> bool {
-        matches!(self.role, Role::Use { extra: None, .. })
+    fn of_setting(key: &str, value: String) -> Self {
+        Self { role: Role::Setting(value), ..Self::within(key, "") }
     }
 
     /// Returns the package's name, followed by the extra if this is about one.

@@ -146,7 +146,7 @@ impl<'a> Coverage<'a> {
             {
                 let workspace: Vec<_> = members.iter().map(|(_, member)| *member).collect();
                 for (locked, Place { roots, .. }) in &places {
-                    let unresolved = locked.removed_overrides(roots).into_iter().chain(locked.wider_support(&workspace, roots));
+                    let unresolved = locked.other_settings(&workspace, roots).into_iter();
                     missing.requirements.extend(unresolved.map(|declared| (member.to_owned(), declared)));
                 }
             }
@@ -203,7 +203,8 @@ impl<'a> Coverage<'a> {
             let directories = manifest.local_dependencies().into_iter().filter(|_| manifest.kind() == PackageType::Npm);
             let candidates = self.manifests.iter().filter(|(other, its)| its.kind() == manifest.kind() && !is_of_pip(other));
             let others = matching(path, manifest.member_patterns().chain(directories), candidates.map(|(other, _)| *other));
-            left.extend(others.into_iter().filter(|other| reached.insert(other)));
+            let excluded = matching(path, manifest.excluded_members(), others.iter().copied());
+            left.extend(others.into_iter().filter(|other| !excluded.contains(other) && reached.insert(other)));
         }
         reached
     }

@@ -4,8 +4,9 @@ use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
+use quorate_lockfile::declared::Subject;
 use quorate_lockfile::project::{Item, shown};
-use serde_json::{Value, json};
+use serde_json::json;
 
 use crate::coverage::{Coverage, Missing};
 use crate::directories::too_many;
@@ -17,8 +18,7 @@ const UPDATE: &str = "update the lock file, and accept this finding if that chan
 /// Why a lock file may lack what a manifest requires.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Cause {
-    NewRequirement,
-    NewUse,
+    New(Subject),
     ChangedExtras,
     Unread,
     Computed,
@@ -75,17 +75,21 @@ impl Outdated {
     /// Adds the requirements that are `missing` for `file`, unless they were `known` to be, and nothing can have switched them on.
     fn add_declared(&mut self, file: &File, missing: &Missing, known: &Missing) {
         let has_switched = missing.switches.iter().any(|(other, its)| known.switches.get(other) != Some(its));
-        let new: BTreeSet<_> = missing.requirements.difference(&known.requirements).collect();
+        // One update of the lock file settles all of a manifest's declarations, so the finding names only those of the first subject.
+        let mut first_subjects = BTreeMap::new();
+        for (member, declared) in missing.requirements.difference(&known.requirements) {
+            first_subjects.entry(member).and_modify(|first| *first = declared.subject().min(*first)).or_insert(declared.subject());
+        }
         for requirement @ (member, declared) in &missing.requirements {
-            let cause = if new.contains(requirement) {
-                let lacks_version = new.iter().any(|(other, its)| other == member && !its.is_use());
-                if lacks_version { Cause::NewRequirement } else { Cause::NewUse }
-            } else if has_switched && !declared.is_of_platforms() {
-                Cause::ChangedExtras
-            } else {
-                continue;
+            let subject = declared.subject();
+            let (cause, is_named) = match first_subjects.get(member).filter(|_| !known.requirements.contains(requirement)) {
+                Some(&first) => (Cause::New(first), subject == first),
+                None if has_switched && matches!(subject, Subject::Version | Subject::Extra) => (Cause::ChangedExtras, true),
+                None => continue,
             };
-            self.about(file.at(member), cause, missing).add(declared.label(), &json!(declared));
+            let lacking = self.about(file.at(member), cause, missing);
+            lacking.names.extend(is_named.then(|| declared.label()));
+            lacking.circumstances.insert(json!(declared).to_string());
         }
     }
 
@@ -111,7 +115,8 @@ impl Outdated {
                 Ok(inputs) => {
                     let lacking = self.about(other, Cause::Computed, missing);
                     for (name, input) in inputs {
-                        lacking.add(shown(&name), &json!([shown(&name), input.digest_of(&input.path)]));
+                        lacking.names.insert(shown(&name));
+                        lacking.circumstances.insert(json!([shown(&name), input.digest_of(&input.path)]).to_string());
                     }
                 }
             }
@@ -134,19 +139,15 @@ impl Outdated {
 }
 
 impl Lacking {
-    fn add(&mut self, name: String, circumstance: &Value) {
-        self.names.insert(name);
-        self.circumstances.insert(circumstance.to_string());
-    }
-
     fn into_item(self, cause: Cause) -> Item {
         let (names, locks) = (listed(&self.names), listed(&self.locks));
         let reason = match cause {
-            Cause::NewRequirement => format!("it now requires a version of {names} that is missing from {locks}: {UPDATE}"),
-            Cause::NewUse => format!(
-                "it now requires {names} with extras, platforms or versions of Python that {locks} does not record, \
-                 so a client may add packages: {UPDATE}"
-            ),
+            Cause::New(Subject::Version) => format!("it now requires a version of {names} that is missing from {locks}: {UPDATE}"),
+            Cause::New(Subject::Setting) => format!("{locks} was resolved for another value of {names}: {UPDATE}"),
+            Cause::New(Subject::Extra) => format!("it now requires {names}, which {locks} does not record: {UPDATE}"),
+            Cause::New(Subject::Platforms) => {
+                format!("it now requires {names} on platforms for which {locks} does not record that: {UPDATE}")
+            }
             Cause::ChangedExtras => format!("its requirement of {names} is missing from {locks}, and may no longer be optional: {UPDATE}"),
             Cause::Computed if !self.names.is_empty() => format!(
                 "its build computes its requirements, so the scan cannot tell whether the change to {names} adds one that is missing \

@@ -7,11 +7,11 @@ use super::Manifest;
 use crate::syntax::{members, strings};
 
 /// The tables in which a build tool lists requirements in its own syntax.
-const TOOL_TABLES: [&str; 3] = ["/tool/poetry/dependencies", "/tool/flit/metadata", "/tool/hatch/metadata/hooks/uv-dynamic-versioning"];
+const TOOL_TABLES: [&str; 2] = ["/tool/poetry/dependencies", "/tool/flit/metadata"];
 const SETUP_KEYWORDS: [&str; 3] = ["install_requires", "extras_require", "setup_requires"];
 
 impl Manifest {
-    /// Adds the requirements that setuptools or Hatch takes from other files. `read` gets a path that is relative to the manifest.
+    /// Adds the requirements that setuptools or Hatch takes from other files or tables. `read` gets a path that is relative to the manifest.
     ///
     /// The requirements stay unknown if a file cannot be read, or has an option such as `-r`.
     #[must_use]
@@ -25,17 +25,19 @@ impl Manifest {
         for key in self.dynamic_keys().map(str::to_owned).collect::<Vec<_>>() {
             // A list under a key that is also dynamic does not say what the build does.
             self.document["project"][&key] = Value::Null;
-            let of_hatch = &self.document["tool"]["hatch"]["metadata"]["hooks"]["requirements_txt"];
-            let of_hatch = if key == "dependencies" { of_hatch.get("files").or(of_hatch.get("filename")) } else { of_hatch.get(&key) };
-            // If both tools have a setting, it is not clear which one builds the package.
-            let Some(setting) = self.document["tool"]["setuptools"]["dynamic"].get(&key).xor(of_hatch) else { continue };
-            let requirements = if key == "dependencies" {
-                requirements_in(setting)
-            } else {
-                members(setting).map(|(extra, files)| Some((extra.clone(), requirements_in(files)?))).collect()
-            };
-            if let Some(requirements) = requirements {
-                self.document["project"][key] = requirements;
+            let (tools, is_required) = (&self.document["tool"], key == "dependencies");
+            let hooks = &tools["hatch"]["metadata"]["hooks"];
+            let of_hatch = |name: &str| hooks["requirements_txt"].get(name);
+            let of_hatch = if is_required { of_hatch("files").or(of_hatch("filename")) } else { of_hatch(&key) };
+            let in_files = tools["setuptools"]["dynamic"].get(&key).into_iter().chain(of_hatch).map(|setting| {
+                let of_extra = |(extra, files): (&String, _)| Some((extra.clone(), requirements_in(files)?));
+                if is_required { requirements_in(setting) } else { members(setting).map(of_extra).collect() }
+            });
+            let in_table = hooks["uv-dynamic-versioning"].get(&key).map(|lists| Some(lists.clone()));
+            let candidates: Vec<_> = in_files.chain(in_table).chain(hooks.get("custom").map(|_| None)).collect();
+            // With several candidates, it is not clear which one the build takes.
+            if let [Some(requirements)] = &candidates[..] {
+                self.document["project"][key] = requirements.clone();
             }
         }
         self

@@ -11,7 +11,7 @@ use super::recorded::Recorded;
 use super::{Declared, MARKER_BYTES_MAX, Manifest, Role, overridden_by, split_requirement};
 use crate::npm::{is_in_range, is_local};
 use crate::python::normal;
-use crate::syntax::{from_yaml, members};
+use crate::syntax::{from_yaml, members, strings};
 use crate::unanswered::{installed_for, npm_document};
 use crate::{Entry, Source};
 
@@ -142,14 +142,14 @@ impl Locked {
         }
     }
 
-    /// Returns a requirement of Python itself, if a workspace supports platforms or versions of it that uv has not resolved.
-    pub fn wider_support(&self, workspace: &[&Manifest], roots: &[&Manifest]) -> Option<Declared> {
-        let Client::Uv(recorded) = &self.client else { return None };
-        Some(Declared::of_use("python", None, &recorded.wider_support(workspace, roots)?))
+    /// Lists the settings of a workspace for which this file was not resolved. `roots` are the manifests and settings beside the file.
+    pub fn other_settings(&self, workspace: &[&Manifest], roots: &[&Manifest]) -> Vec<Declared> {
+        let wider = if let Client::Uv(recorded) = &self.client { recorded.wider_support(workspace, roots) } else { Vec::new() };
+        [wider, self.removed_overrides(roots)].concat()
     }
 
     /// Returns the overrides that pnpm or uv has recorded in this file, and that the `roots` no longer have. The client then resolves again.
-    pub fn removed_overrides(&self, roots: &[&Manifest]) -> Vec<Declared> {
+    fn removed_overrides(&self, roots: &[&Manifest]) -> Vec<Declared> {
         let names: Vec<_> = match &self.client {
             Client::Pnpm if self.text.contains("overrides") => {
                 let kept: BTreeSet<_> = roots.iter().flat_map(|root| root.overrides()).map(|(key, _)| key).collect();
@@ -174,7 +174,7 @@ impl Locked {
             }
             _ => Vec::new(),
         };
-        names.iter().map(|name| Declared::at(name, "override")).collect()
+        names.into_iter().map(|name| Declared::of_setting("overrides", name)).collect()
     }
 
     fn has_match(&self, versions: &Versions, name: &str, declared: &Declared) -> bool {
@@ -225,8 +225,9 @@ impl Locked {
                 (Client::Pnpm, false) => &["/pnpm/overrides", "/resolutions"],
                 (Client::Bun, false) => &["/overrides", "/resolutions"],
                 (Client::Uv(_), _) => {
-                    return is_locked
-                        && root.uv_overrides().any(|line| !line.contains(';') && normal(split_requirement(line).0) == normal(name));
+                    let overrides = root.uv_overrides().filter(|line| is_locked && !line.contains(';'));
+                    let mut lines = overrides.chain(strings(&root.document["tool"]["uv"]["exclude-dependencies"]));
+                    return lines.any(|line| normal(split_requirement(line).0) == normal(name));
                 }
                 _ => &[],
             };

@@ -6,7 +6,7 @@ use pep508_rs::MarkerTree;
 use pep508_rs::pep440_rs::VersionSpecifiers;
 use serde_json::Value;
 
-use super::{MARKER_BYTES_MAX, Manifest};
+use super::{Declared, MARKER_BYTES_MAX, Manifest};
 use crate::python::normal;
 use crate::syntax::{from_toml, members, strings};
 
@@ -27,6 +27,10 @@ impl Recorded {
     /// Returns whether `manifest` has required the package `name`, and its `extra` if there is one, wherever `marker` holds.
     pub(super) fn has_requirement(&self, manifest: &Manifest, name: &str, extra: Option<&str>, marker: &str) -> bool {
         let own = manifest.own().map(|(own, _)| normal(own));
+        // A build may replace a reference to the package's own extra with that extra's requirements, which are compared anyway.
+        if own.as_deref() == Some(name) {
+            return true;
+        }
         let package = self.lock["package"].as_array().into_iter().flatten().find(|package| package["name"].as_str() == own.as_deref());
         let (list, groups) = match package {
             Some(package) => (&package["metadata"]["requires-dist"], &package["metadata"]["requires-dev"]),
@@ -40,8 +44,8 @@ impl Recorded {
         self.is_within(marker, &records.map(|record| record["marker"].as_str().unwrap_or_default()).collect::<Vec<_>>())
     }
 
-    /// Describes the platforms and versions of Python that a workspace's manifests and settings support, if some were not resolved.
-    pub(super) fn wider_support(&self, workspace: &[&Manifest], roots: &[&Manifest]) -> Option<String> {
+    /// Lists the settings by which a workspace supports platforms or versions of Python that were not resolved.
+    pub(super) fn wider_support(&self, workspace: &[&Manifest], roots: &[&Manifest]) -> Vec<Declared> {
         let mut pythons = MarkerTree::TRUE;
         for member in workspace {
             pythons.and(pythons_in(&member.document["project"]));
@@ -50,8 +54,12 @@ impl Recorded {
         let resolved: Vec<_> = strings(&self.lock["supported-markers"]).collect();
         let has_platforms =
             resolved.is_empty() || (!environments.is_empty() && environments.iter().all(|one| self.is_within(one, &resolved)));
-        let is_resolved = has_platforms && pythons.is_disjoint(&self.pythons.negate());
-        (!is_resolved).then(|| format!("{}; {}", pythons.try_to_string().unwrap_or_default(), environments.join(" or ")))
+        let has_pythons = pythons.is_disjoint(&self.pythons.negate());
+        let of_pythons = (!has_pythons).then(|| Declared::of_setting("requires-python", pythons.try_to_string().unwrap_or_default()));
+        of_pythons
+            .into_iter()
+            .chain((!has_platforms).then(|| Declared::of_setting("tool.uv.environments", environments.join(" or "))))
+            .collect()
     }
 
     /// Returns whether one of the `recorded` markers holds wherever `marker` does. An empty marker always holds.
@@ -66,16 +74,29 @@ impl Recorded {
 
 /// Parses a marker, and takes every extra in it for switched on.
 fn parse(marker: &str) -> Option<MarkerTree> {
-    let tree = match marker.len() {
-        0 => MarkerTree::TRUE,
-        1..=MARKER_BYTES_MAX => marker.parse().ok()?,
-        _ => return None,
-    };
-    Some(tree.simplify_extras_with(|_| true))
+    if marker.is_empty() {
+        return Some(MarkerTree::TRUE);
+    }
+    let tree: MarkerTree = Some(marker).filter(|marker| marker.len() <= MARKER_BYTES_MAX)?.parse().ok()?;
+    let mut text = tree.simplify_extras_with(|_| true).try_to_string().unwrap_or_default();
+    // uv records these platforms under another key.
+    for (system, platform) in [
+        ("Windows", "win32"),
+        ("Darwin", "darwin"),
+        ("Linux", "linux"),
+        ("AIX", "aix"),
+        ("Emscripten", "emscripten"),
+        ("Android", "android"),
+    ] {
+        for operator in ["==", "!="] {
+            text = text.replace(&format!("platform_system {operator} '{system}'"), &format!("sys_platform {operator} '{platform}'"));
+        }
+    }
+    if text.is_empty() { Some(MarkerTree::TRUE) } else { text.parse().ok() }
 }
 
 /// Returns the marker for the versions of Python that the `requires-python` of a table allows.
-fn pythons_in(table: &Value) -> MarkerTree {
+pub(super) fn pythons_in(table: &Value) -> MarkerTree {
     let bounds = table["requires-python"].as_str().and_then(|text| text.parse::<VersionSpecifiers>().ok()).into_iter().flatten();
     let bounds = bounds.map(|bound| {
         let wildcard = if bound.operator().is_star() { ".*" } else { "" };

@@ -366,7 +366,12 @@ fn a_platform_python_version_or_extra_counts_unless_uv_has_resolved_it() {
 name = "app"
 requires-python = ">=3.11"
 dependencies = ["lib[one]; sys_platform=='darwin'"]
+[dependency-groups]
+new = ["lib"]
 [tool.uv]
+dependency-groups.new.requires-python = ">=3.13"
+workspace.members = ["*"]
+workspace.exclude = ["apart"]
 environments = ["os_name=='posix'"]"#;
     let lock = r#"version = 1
 requires-python = ">=3.11"
@@ -374,19 +379,32 @@ supported-markers = ["os_name == 'posix'"]
 [[package]]
 name = "app"
 source = { virtual = "." }
+metadata.requires-dev.new = [{ name = "lib", marker = "python_full_version >= '3.13'" }]
 metadata.requires-dist = [{ name = "lib", extras = ["one"], marker = "sys_platform == 'darwin'" }]
 [[package]]
 name = "lib"
 version = "1"
 source = { registry = "https://registry.example/" }"#;
     // An exported requirements file has no effect on what uv installs.
-    let files = [("app/pyproject.toml", manifest), ("app/uv.lock", lock), ("app/requirements.txt", "lib==1")];
+    let files = [
+        ("app/pyproject.toml", manifest),
+        ("app/uv.lock", lock),
+        ("app/requirements.txt", "lib==1"),
+        ("app/apart/pyproject.toml", "[project]\ndependencies = ['other']"),
+    ];
     for (old, new, counts) in [
         ("; sys_platform=='darwin'", "", true),
         ("'darwin'", "'darwin' and python_version < '3.13'", false),
         ("[one]", "[one,app]", true),
         ("[one]", ">=1", false),
         ("[tool.uv]", "[tool.uv]\noverride-dependencies = ['lib[two]']", true),
+        ("sys_platform=='darwin'", "platform_system=='Darwin'", false),
+        ("sys_platform=='darwin'", "platform_system!='Windows'", true),
+        ("[tool.uv]", "[tool.uv]\nsetting-of-a-later-uv = 1", true),
+        ("workspace.exclude", "# exclude", true),
+        (">=3.13", ">=3.12", true),
+        (">=3.13", ">=3.14", false),
+        ("[dependency-groups]", "optional-dependencies.all = ['app[one]']\n[dependency-groups]", false),
         ("3.11", "3.10", true),
         (">=3.11", "==3.12.*", false),
         ("environments", "# environments", true),

@@ -49,6 +49,7 @@ fn only_the_settings_that_choose_sources_patches_or_hooks_count() {
         ("pyproject.toml", "", "[build-system]\nrequires = ['hatchling @ https://files.example/a.whl']", true),
         ("pip.conf", "[global]\nfind-links =\n  a", "[global]\nfind-links =\n  b", true),
         ("uv.toml", "", "not TOML", true),
+        ("uv.toml", "exclude-dependencies = ['lib']", "", true),
         (".env", "", "REGISTRY=images.example", false),
         (".env", "", "export BUN_CONFIG_REGISTRY=https://registry.example/", true),
     ] {
@@ -378,6 +379,10 @@ fn dynamic_dependencies_count_like_any_others() {
     let lock = ("requirements.txt", "lib==1.2.0");
     let dynamic = "[project]\ndynamic = ['dependencies']\n";
     assert!(is_reported(&[lock], "pyproject.toml", "[project]\ndependencies = ['lib']", dynamic));
+    let in_table = |lines: &str| format!("{dynamic}[tool.hatch.metadata.hooks.uv-dynamic-versioning]\ndependencies = {lines}");
+    for (lines, counts) in [("['lib>=1']", false), ("['other']", true), ("['lib']\n[tool.hatch.metadata.hooks.custom]", true)] {
+        assert_eq!(is_reported(&[lock], "pyproject.toml", &in_table("['lib']"), &in_table(lines)), counts, "{lines}");
+    }
     let manifest = format!("{dynamic}[tool.setuptools.dynamic]\ndependencies = {{ file = ['deps.list'] }}");
     for (list, expected) in [
         ("# Ours.\nlib>=1\n", &NONE[..]),
