@@ -78,9 +78,14 @@ fn of_pnpm(lock: &Value) -> Vec<Request> {
     let entries = lock.get("snapshots").unwrap_or(&lock["packages"]);
     let is_answered = |Request { name, range, .. }: &Request| {
         let keys = [format!("{name}@{range}"), format!("/{name}@{range}"), format!("/{name}/{range}"), range.clone()];
-        is_local(range) || keys.iter().any(|key| entries.get(key).is_some())
+        // A snapshot's key is that of its package, followed by its peers and patches.
+        let has_package = |key: &str| [key, key.split('(').next().unwrap_or(key)].iter().any(|key| lock["packages"].get(key).is_some());
+        is_local(range) || keys.iter().any(|key| entries.get(key).is_some() && has_package(key))
     };
-    let all = members(entries).flat_map(|(_, entry)| requests(entry, "dependencies").chain(requests(entry, "optionalDependencies")));
+    // Before version 9 of the format, a single project has its dependencies at the top.
+    let parents = members(entries).chain(members(&lock["importers"])).map(|(_, entry)| entry).chain([lock]);
+    let all =
+        parents.flat_map(|entry| ["dependencies", "devDependencies", "optionalDependencies"].map(|table| requests(entry, table))).flatten();
     all.filter(|request| !is_answered(request)).collect()
 }
 
@@ -121,7 +126,8 @@ fn requests<'e>(entry: &'e Value, table: &'e str) -> impl Iterator<Item = Reques
     let text = |range: &Value| range.as_str().map_or_else(|| range.to_string(), str::to_owned);
     members(&entry[table]).map(move |(name, range)| Request {
         name: name.clone(),
-        range: text(range),
+        // pnpm writes a table for the dependencies of a project.
+        range: text(range.get("version").unwrap_or(range)),
         is_peer: table == "peerDependencies",
         has_other_version: false,
     })

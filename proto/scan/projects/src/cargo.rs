@@ -13,10 +13,9 @@ use serde_json::json;
 use crate::File;
 use crate::beyond::lock_above;
 use crate::directories::too_many;
+use crate::names::{Family, lock_family};
 use crate::review::{States, for_review_in, listed};
-use local::{LocalCrates, Reader, absolute};
-
-const LOCK: &str = "Cargo.lock";
+use local::{LocalCrates, Reader, absolute, is_manifest};
 
 /// A cargo project whose manifests or lock file have changed.
 ///
@@ -43,8 +42,9 @@ pub(crate) struct Compared {
 
 /// Compares each cargo project that the search has found with the revision.
 pub(crate) fn compare(states: States<'_>) -> Compared {
-    let files: BTreeMap<_, _> = states.now.files.iter().map(|file| (file.path.as_path(), file)).collect();
-    let mut manifests: Vec<_> = states.now.compared.iter().filter(|file| file.path.ends_with("Cargo.toml")).collect();
+    let of_cargo = states.now.files.iter().filter(|file| lock_family(&file.path) == Some(Family::Cargo));
+    let locks: BTreeMap<_, _> = of_cargo.map(|file| (file.path.parent(), file)).collect();
+    let mut manifests: Vec<_> = states.now.compared.iter().filter(|file| is_manifest(&file.path)).collect();
     // A workspace comes before its members, which need no comparison of their own.
     manifests.sort_by_key(|file| file.path.components().count());
     let mut compared = Compared::default();
@@ -53,9 +53,9 @@ pub(crate) fn compare(states: States<'_>) -> Compared {
             compared.items.push(lock_above(path));
             continue;
         }
-        let Some(lock) = path.ancestors().find_map(|directory| files.get(directory.join(LOCK).as_path())) else { continue };
+        let Some(lock) = path.ancestors().find_map(|directory| locks.get(&Some(directory))) else { continue };
         // The search takes a lock file further up for a crate's own if it names the crate's dependencies.
-        let is_left_over = !compared.followed.contains(path) && !files.contains_key(path.as_path());
+        let is_left_over = !compared.followed.contains(path) && states.now.files.iter().all(|file| file.path != *path);
         if is_left_over || (lock.path.parent() == path.parent() && !compared.members.contains(path)) {
             compared.add(manifest, lock, states);
         }
@@ -68,7 +68,7 @@ fn has_lock_above(manifest: &File) -> bool {
     let open = |path: &Path| manifest.open(path);
     let mut reader = Reader::new(&manifest.path, &open);
     let root = reader.workspace_of(&manifest.path).filter(|root| absolute(root) != absolute(&manifest.path));
-    let lock = root.and_then(|root| decode(&open(&root.with_file_name(LOCK)).ok()?));
+    let lock = root.and_then(|root| decode(&open(&root.with_file_name("Cargo.lock")).ok()?));
     lock.zip(reader.read(&manifest.path))
         .is_some_and(|(lock, own)| own.own().is_some_and(|(name, _)| LockGraph::parse(&lock).0.releases_of(name).next().is_some()))
 }

@@ -13,7 +13,7 @@ use crate::directories::too_many;
 use crate::review::{States, for_review_in, has_same_dependencies, listed};
 use crate::{File, builds};
 
-const UPDATE: &str = "update the lock file, and accept this finding if that changes nothing";
+const UPDATE: &str = "update the lock file, or check that this adds no package";
 
 /// Why a lock file may lack what a manifest requires.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

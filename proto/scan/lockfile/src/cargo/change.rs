@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::resolution::{Crate, Gap, Resolution, Workspace};
-use super::{LockGraph, Release, Summary};
+use super::{LockGraph, Patch, Release, Summary};
 
 /// A workspace and its lock file, before and after a change.
 #[derive(Debug)]
@@ -49,7 +49,10 @@ pub struct Effect {
 impl Change {
     /// Prepares the comparison.
     pub fn new(now: (Workspace, LockGraph), then: (Workspace, LockGraph)) -> Self {
-        let (has_other_patches, has_other_manifests) = (now.0.patches != then.0.patches, now.0 != then.0);
+        // A patch can apply to any crate, also if it has been unused and gets another version.
+        let mut patched = now.0.patches.iter().filter_map(Patch::manifest);
+        let has_other_patches = now.0.patches != then.0.patches || patched.any(|path| now.0.crates.get(path) != then.0.crates.get(path));
+        let has_other_manifests = now.0 != then.0;
         let (mut parents, mut left) = (BTreeMap::<_, Vec<_>>::new(), Vec::new());
         for (release, children) in &now.1.0 {
             for child in children {

@@ -92,7 +92,7 @@ pub fn literal_requirements<'t>(file_name: &str, text: &'t str) -> Option<Vec<&'
     let after_keywords = SETUP_KEYWORDS.iter().flat_map(|keyword| text.match_indices(keyword)).map(|(at, word)| &text[at + word.len()..]);
     let parts: Vec<_> = if file_name == "setup.cfg" {
         let sections = text.split("\n[");
-        sections.filter(|section| section.contains("require") && section.contains("options")).collect()
+        sections.filter(|section| section.to_lowercase().contains("require") && section.contains("options")).collect()
     } else {
         let has_hidden_arguments = text.split("**").skip(1).any(|rest| !rest.starts_with(['/', '*', '"', '\'']));
         // pbr reads the requirements from files without being told to.

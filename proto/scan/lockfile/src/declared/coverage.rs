@@ -124,9 +124,7 @@ impl Locked {
     pub fn covers(&self, declared: &Declared, place: &Place<'_>) -> bool {
         let name = comparable(self.kind, &declared.name);
         match (&declared.role, &self.client) {
-            (Role::Use { extra, marker }, Client::Uv(recorded)) => {
-                recorded.has_requirement(place.manifest, &name, extra.as_deref(), marker)
-            }
+            (Role::Use { .. }, Client::Uv(recorded)) => recorded.has_use(place.manifest, declared),
             (Role::Use { extra: Some(extra), .. }, _) if place.is_resolved_by_pip => self.text.lines().any(|line| {
                 let (pinned, rest) = split_requirement(line);
                 normal(pinned) == name

@@ -6,7 +6,7 @@ use pep508_rs::MarkerTree;
 use pep508_rs::pep440_rs::VersionSpecifiers;
 use serde_json::Value;
 
-use super::{Declared, MARKER_BYTES_MAX, Manifest};
+use super::{Declared, MARKER_BYTES_MAX, Manifest, Role};
 use crate::python::normal;
 use crate::syntax::{from_toml, members, strings};
 
@@ -24,8 +24,10 @@ impl Recorded {
         Self { pythons: pythons_in(&lock), lock }
     }
 
-    /// Returns whether `manifest` has required the package `name`, and its `extra` if there is one, wherever `marker` holds.
-    pub(super) fn has_requirement(&self, manifest: &Manifest, name: &str, extra: Option<&str>, marker: &str) -> bool {
+    /// Returns whether uv has resolved a package of `manifest` for the extra and the platforms of a declaration.
+    pub(super) fn has_use(&self, manifest: &Manifest, declared: &Declared) -> bool {
+        let Role::Use { extra, marker } = &declared.role else { return false };
+        let (name, extra) = (&*normal(&declared.name), extra.as_deref());
         let own = manifest.own().map(|(own, _)| normal(own));
         // A build may replace a reference to the package's own extra with that extra's requirements, which are compared anyway.
         if own.as_deref() == Some(name) {
@@ -38,10 +40,20 @@ impl Recorded {
             None => (&self.lock["manifest"]["requirements"], &self.lock["manifest"]["dependency-groups"]),
         };
         let of_settings = ["overrides", "constraints"].iter().filter(|_| extra.is_some()).map(|key| &self.lock["manifest"][key]);
-        let records = members(groups).map(|(_, group)| group).chain([list]).chain(of_settings).filter_map(Value::as_array).flatten();
+        // uv records the extras and groups of a local dependency even if it has not resolved them.
+        let is_optional =
+            !strings(&manifest.document["project"]["dependencies"]).flat_map(Declared::of_requirement).any(|one| one == *declared);
+        let records = members(groups)
+            .filter(|_| is_optional)
+            .map(|(_, group)| group)
+            .chain([list])
+            .chain(of_settings)
+            .filter_map(Value::as_array)
+            .flatten();
         let has_extra = |record: &&Value| extra.is_none_or(|extra| strings(&record["extras"]).any(|recorded| recorded == extra));
         let records = records.filter(|record| record["name"] == name).filter(has_extra);
-        self.is_within(marker, &records.map(|record| record["marker"].as_str().unwrap_or_default()).collect::<Vec<_>>())
+        let markers = records.map(|record| record["marker"].as_str().unwrap_or_default());
+        self.is_within(marker, &markers.filter(|marker| is_optional || !marker.contains("extra")).collect::<Vec<_>>())
     }
 
     /// Lists the settings by which a workspace supports platforms or versions of Python that were not resolved.

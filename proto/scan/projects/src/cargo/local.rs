@@ -44,7 +44,7 @@ impl<'a> Reader<'a> {
         let mut left = vec![(root.to_owned(), true)];
         if let Some(manifest) = self.read(root) {
             let candidates = found.compared.iter().chain(&found.excluded_manifests).map(|file| file.path.as_path());
-            let listed = matching(root, manifest.member_patterns(), candidates.filter(|path| path.ends_with(MANIFEST)));
+            let listed = matching(root, manifest.member_patterns(), candidates.filter(|path| is_manifest(path)));
             left.extend(listed.into_iter().filter(|path| self.belongs_to_root(path)).map(|path| (path.to_owned(), true)));
             local.workspace.patches = self.patches(&manifest);
             left.extend(local.workspace.patches.iter().filter_map(Patch::manifest).map(|path| (path.clone(), false)));
@@ -121,4 +121,9 @@ impl<'a> Reader<'a> {
 /// Returns the path by which cargo identifies a file. Cargo follows no links for that.
 pub(super) fn absolute(path: &Path) -> PathBuf {
     shown(std::path::absolute(path).as_deref().unwrap_or(path)).into()
+}
+
+/// Letter case does not count, because it does not on macOS and Windows.
+pub(super) fn is_manifest(path: &Path) -> bool {
+    path.file_name().is_some_and(|name| name.eq_ignore_ascii_case(MANIFEST))
 }

@@ -405,6 +405,7 @@ source = { registry = "https://registry.example/" }"#;
         (">=3.13", ">=3.12", true),
         (">=3.13", ">=3.14", false),
         ("[dependency-groups]", "optional-dependencies.all = ['app[one]']\n[dependency-groups]", false),
+        ("[one]; sys_platform=='darwin'", "; python_version >= '3.13'", true),
         ("3.11", "3.10", true),
         (">=3.11", "==3.12.*", false),
         ("environments", "# environments", true),
@@ -427,4 +428,16 @@ fn a_forgotten_lock_file_gives_one_finding_that_names_the_package() {
     repository.write(&[("app/Cargo.toml", &manifest("app", "[dependencies]\nother = '1'"))]);
     let found = reasons(&repository, "");
     assert!(matches!(&found[..], [reason] if reason.contains("`other`")), "{found:?}");
+}
+
+#[test]
+fn a_new_version_of_an_unused_patch_makes_the_scan_ask_about_every_crate() {
+    let repository = Repository::with(&[
+        ("app/Cargo.toml", &manifest("app", "[dependencies]\nlib = '1'\n[patch.crates-io]\nfork.path = '../fork'")),
+        ("app/Cargo.lock", &cargo_lock(&["app"])),
+        ("fork/Cargo.toml", &manifest("fork", "")),
+    ]);
+    repository.write(&[("fork/Cargo.toml", &manifest("fork", "").replace("1.0.0", "2.0.0"))]);
+    let questions = repository.changes("app").cargo_changes[0].questions(&Index::new());
+    assert_eq!(questions.iter().map(|release| &release.name).collect::<Vec<_>>(), ["lib"]);
 }

@@ -145,6 +145,18 @@ fn a_lock_file_counts_if_it_no_longer_answers_a_dependency() {
 }
 
 #[test]
+fn a_direct_dependency_of_pnpm_needs_both_its_package_and_its_snapshot() {
+    let (package, snapshot) = ("lib@1.2.0: {resolution: {integrity: a}}", "lib@1.2.0(peer@1.0.0): {}");
+    let project = "{devDependencies: {lib: {specifier: ^1.0.0, version: 1.2.0(peer@1.0.0)}}}";
+    let lock = format!("lockfileVersion: '9.0'\nimporters:\n  .: {project}\npackages: {{{package}}}\nsnapshots: {{{snapshot}}}\n");
+    for (lost, counts) in [("specifier: ^1.0.0, ", false), (package, true), (snapshot, true)] {
+        let repository = Repository::with(&[("pnpm-lock.yaml", &lock)]);
+        repository.write(&[("pnpm-lock.yaml", &lock.replace(lost, ""))]);
+        assert_eq!(repository.changed("").contains(&"unread pnpm-lock.yaml".to_owned()), counts, "{lost}");
+    }
+}
+
+#[test]
 fn a_manifest_counts_if_only_its_lock_file_changes() {
     let manifest = ("package.json", r#"{"dependencies": {"lib": "1"}}"#);
     let nested = npm_lock("1.2.0", "").replace("node_modules/", "node_modules/a/node_modules/");
@@ -282,6 +294,7 @@ fn manifests_of_cargo_and_python_count_in_the_same_way() {
         ("Cargo.toml", "[dependencies]\nlib = X", "'1'", "{ version = '1.1', default-features = false }", false),
         ("Cargo.toml", "[dependencies]\nlib = X", "'1'", "{ version = '1', registry = 'other' }", true),
         ("Cargo.toml", "[dependencies]\nlib = X", "'1'", "'1.2.1'", true),
+        ("cargo.toml", "[dependencies]\nlib = X", "'1'", "'1.2.1'", true),
         ("Cargo.toml", "[dependencies]\nlib = X", "'1'", "{ git = 'https://git.example/lib' }", true),
         ("pyproject.toml", "[project]\ndependencies = ['X']", "my-lib", "My.Lib[a] >=1.1, <2", false),
         ("pyproject.toml", "[project]\ndependencies = ['X']", "my-lib", "my-lib==1.2.1; os_name == \"posix\"", true),
