@@ -17,7 +17,7 @@ use crate::locks::script_of;
 use crate::manifest::parse;
 use crate::names::{family, is_searched_lock, lock_family};
 use crate::read::is_missing;
-use crate::removals::{Removal, loses_extras, may_need_less};
+use crate::removals::{Removal, loses_extras, may_lack_indirect_pins, may_need_less};
 use crate::review::{States, for_review, listed};
 use crate::search::Found;
 use crate::tracked::Tracked;
@@ -38,6 +38,12 @@ pub(crate) fn changes(states @ States { folder, now, then }: States<'_>, above: 
     let (changed, coverage) = (changed_files(states), Coverage::of(now, &File::open));
     let (outdated, mut cargo) = (outdated::compare(states, &coverage, &changed), cargo::compare(states));
     notes.extend(outdated.notes);
+    for file in Coverage::files_of_pip(now).filter(|file| changed.contains(file.path.as_path()) && may_lack_indirect_pins(file)) {
+        let name = shown(&file.path);
+        notes.insert(format!(
+            "the scan cannot tell whether `{name}` pins all indirect dependencies: add hashes, or install with `--no-deps`"
+        ));
+    }
     let of_cargo: Vec<_> = cargo.changes.iter().flat_map(|change| change.findings(&Index::new()).items).collect();
     let explained: BTreeSet<_> = outdated.items.iter().chain(&cargo.items).chain(&of_cargo).map(|item| item.file.clone()).collect();
     let mut seen = BTreeSet::new();

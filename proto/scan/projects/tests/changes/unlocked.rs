@@ -546,3 +546,12 @@ fn an_unrelated_change_does_not_explain_a_removal() {
         assert_eq!(has_row(&[("Cargo.lock", &longer), ("Cargo.toml", &manifest)], &after), counts, "{manifest}");
     }
 }
+
+#[test]
+fn a_changed_requirements_file_gets_a_note_unless_it_is_compiled_or_has_hashes() {
+    for (more, has_note) in [("", true), ("  # via app", false), (&format!(" --hash=sha256:{}", "0".repeat(64)), false)] {
+        let repository = Repository::with(&[("requirements.txt", "lib==1")]);
+        repository.write(&[("requirements.txt", &format!("lib==2{more}"))]);
+        assert_eq!(repository.changes("").project.notes.iter().any(|note| note.contains("indirect")), has_note, "{more}");
+    }
+}
