@@ -14,7 +14,7 @@ use crate::met::{Met, Parts};
 use crate::other_keys::OtherKeys;
 use crate::syntax::{Lines, check_version, from_toml};
 use crate::{Digest, Entry, Source};
-pub use change::{Change, Effect, Index, IndexAnswer};
+pub use change::{Change, Effect, Index, IndexAnswer, Snapshot};
 pub use graph::{LockGraph, Release};
 pub use resolution::{Crate, Gap, Workspace};
 pub use summary::{Located, Patch, Summary};

@@ -5,7 +5,7 @@ mod local;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
-use quorate_lockfile::cargo::{Change, Crate, Effect, Index, LockGraph, Release};
+use quorate_lockfile::cargo::{Change, Crate, Effect, Index, LockGraph, Release, Snapshot};
 use quorate_lockfile::decode;
 use quorate_lockfile::project::{Item, Open, Project, shown};
 use serde_json::json;
@@ -89,7 +89,10 @@ impl Compared {
         }
         if now != then.workspace || !states.is_unchanged(lock) {
             let graph = |open: Open<'_>| LockGraph::parse(&open(&lock.path).ok().and_then(|bytes| decode(&bytes)).unwrap_or_default()).0;
-            let change = Change::new((now, graph(&open_now)), (then.workspace, graph(&open_then)));
+            let change = Change::new(
+                Snapshot { workspace: now, lock: graph(&open_now) },
+                Snapshot { workspace: then.workspace, lock: graph(&open_then) },
+            );
             self.changes.push(CargoChange { lock: lock.clone(), change, removal: None });
         }
     }

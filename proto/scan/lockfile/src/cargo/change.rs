@@ -5,11 +5,20 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::resolution::{Crate, Gap, Resolution, Workspace};
 use super::{LockGraph, Patch, Release, Summary};
 
-/// A workspace and its lock file, before and after a change.
+/// One state of a cargo project.
+#[derive(Debug)]
+pub struct Snapshot {
+    /// Its local crates.
+    pub workspace: Workspace,
+    /// Its lock file.
+    pub lock: LockGraph,
+}
+
+/// A cargo project before and after a change.
 #[derive(Debug)]
 pub struct Change {
-    now: (Workspace, LockGraph),
-    then: (Workspace, LockGraph),
+    now: Snapshot,
+    then: Snapshot,
     /// The releases below which something has changed. Any other release needs what it needed before, unless it gets a new feature.
     affected: BTreeSet<Release>,
 }
@@ -48,17 +57,18 @@ pub struct Effect {
 
 impl Change {
     /// Prepares the comparison.
-    pub fn new(now: (Workspace, LockGraph), then: (Workspace, LockGraph)) -> Self {
+    pub fn new(now: Snapshot, then: Snapshot) -> Self {
         // A patch can apply to any crate, also if it has been unused and gets another version.
-        let mut patched = now.0.patches.iter().filter_map(Patch::manifest);
-        let has_other_patches = now.0.patches != then.0.patches || patched.any(|path| now.0.crates.get(path) != then.0.crates.get(path));
-        let has_other_manifests = now.0 != then.0;
+        let mut patched = now.workspace.patches.iter().filter_map(Patch::manifest);
+        let has_other_patches = now.workspace.patches != then.workspace.patches
+            || patched.any(|path| now.workspace.crates.get(path) != then.workspace.crates.get(path));
+        let has_other_manifests = now.workspace != then.workspace;
         let (mut parents, mut left) = (BTreeMap::<_, Vec<_>>::new(), Vec::new());
-        for (release, children) in &now.1.0 {
+        for (release, children) in &now.lock.0 {
             for child in children {
                 parents.entry(child).or_default().push(release);
             }
-            if has_other_patches || then.1.0.get(release) != Some(children) || (has_other_manifests && release.source.is_none()) {
+            if has_other_patches || then.lock.0.get(release) != Some(children) || (has_other_manifests && release.source.is_none()) {
                 left.push(release);
             }
         }
@@ -73,7 +83,7 @@ impl Change {
     /// Compares the two states. Call it again with the answers to its questions, until it has none.
     pub fn effect(&self, index: &Index) -> Effect {
         let summaries = |release: &Release| if let IndexAnswer::Listed(summary) = index.get(release)? { Some(summary) } else { None };
-        let [now, then] = [&self.now, &self.then].map(|(workspace, lock)| Resolution::of(workspace, lock, &summaries));
+        let [now, then] = [&self.now, &self.then].map(|Snapshot { workspace, lock }| Resolution::of(workspace, lock, &summaries));
         let mut effect = Effect { gaps: &now.gaps - &then.gaps, ..Effect::default() };
         // A lock file has only the URL of a registry, so another name may mean another registry.
         for (names, earlier) in now.from_named.iter().filter_map(|(release, names)| Some((names, then.from_named.get(release)?))) {
@@ -96,7 +106,7 @@ impl Change {
                 None => _ = effect.questions.insert(release.clone()),
             }
             effect.has_unknown_crates = true;
-            let replaced = || self.then.1.releases_of(name).filter(|other| !self.now.1.0.contains_key(other));
+            let replaced = || self.then.lock.releases_of(name).filter(|other| !self.now.lock.0.contains_key(other));
             // What the replaced version switched on is not new, which saves further questions.
             effect.questions.extend(replaced().filter(|other| !index.contains_key(other)).cloned());
             let earlier = earlier.or_else(|| replaced().find_map(|other| then.features.get(&Crate::Downloaded(other.clone()))));
