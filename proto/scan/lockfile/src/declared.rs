@@ -241,10 +241,10 @@ impl Manifest {
             let lower = bounds.filter(|bound| bound.contains('>'));
             let environments = self.document["tool"]["uv"]["environments"].as_array().into_iter().flatten().filter_map(Value::as_str);
             let environments = environments.map(|one| format!("({one})")).collect::<Vec<_>>().join(" or ");
-            let environments = Some(format!("({environments})")).filter(|_| (1..=MARKER_BYTES_MAX).contains(&environments.len()));
+            let environments = Some(format!("({environments})")).filter(|_| !environments.is_empty() && is_evaluated(&environments));
             lower.chain(environments).chain([format!("({marker})")]).collect::<Vec<_>>().join(" and ").parse::<MarkerTree>().ok()
         };
-        let marker = requirement.split_once(';').map(|(_, marker)| marker).filter(|marker| marker.len() <= MARKER_BYTES_MAX);
+        let marker = requirement.split_once(';').map(|(_, marker)| marker).filter(|marker| is_evaluated(marker));
         marker.and_then(with_supported).is_none_or(|marker| !marker.is_false())
     }
 
@@ -340,6 +340,11 @@ impl Declared {
         all.extend(extras.map(Some).chain([None]).map(|extra| Self::of_use(name, extra, marker)));
         all
     }
+}
+
+/// Returns whether a marker may be given to the parser, which panics on some characters outside of ASCII.
+fn is_evaluated(marker: &str) -> bool {
+    marker.len() <= MARKER_BYTES_MAX && marker.is_ascii()
 }
 
 /// Returns the package in the key of an override, such as `parent>name@<2` of pnpm, or `**/parent/name` of Yarn.

@@ -8,7 +8,7 @@ use quorate_proto::PackageType;
 use serde_json::Value;
 
 use super::recorded::Recorded;
-use super::{Declared, MARKER_BYTES_MAX, Manifest, Role, overridden_by, split_requirement};
+use super::{Declared, Manifest, Role, is_evaluated, overridden_by, split_requirement};
 use crate::npm::{is_in_range, is_local};
 use crate::python::normal;
 use crate::syntax::{from_yaml, members, strings};
@@ -157,10 +157,7 @@ impl Locked {
             }
             Client::Uv(Recorded { lock, .. }) if self.text.contains("overrides") => {
                 let with_marker = |name: &str, marker: &str| {
-                    (
-                        normal(name),
-                        Some(marker).filter(|marker| marker.len() <= MARKER_BYTES_MAX).and_then(|marker| marker.parse::<MarkerTree>().ok()),
-                    )
+                    (normal(name), Some(marker).filter(|marker| is_evaluated(marker)).and_then(|marker| marker.parse::<MarkerTree>().ok()))
                 };
                 let lines = roots.iter().flat_map(|root| root.uv_overrides());
                 let kept: Vec<_> =

@@ -6,7 +6,7 @@ use pep508_rs::MarkerTree;
 use pep508_rs::pep440_rs::VersionSpecifiers;
 use serde_json::Value;
 
-use super::{Declared, MARKER_BYTES_MAX, Manifest, Role};
+use super::{Declared, Manifest, Role, is_evaluated};
 use crate::python::normal;
 use crate::syntax::{from_toml, members, strings};
 
@@ -89,7 +89,7 @@ fn parse(marker: &str) -> Option<MarkerTree> {
     if marker.is_empty() {
         return Some(MarkerTree::TRUE);
     }
-    let tree: MarkerTree = Some(marker).filter(|marker| marker.len() <= MARKER_BYTES_MAX)?.parse().ok()?;
+    let tree: MarkerTree = Some(marker).filter(|marker| is_evaluated(marker))?.parse().ok()?;
     let mut text = tree.simplify_extras_with(|_| true).try_to_string().unwrap_or_default();
     // uv records these platforms under another key.
     for (system, platform) in [

@@ -406,6 +406,8 @@ source = { registry = "https://registry.example/" }"#;
         (">=3.13", ">=3.14", false),
         ("[dependency-groups]", "optional-dependencies.all = ['app[one]']\n[dependency-groups]", false),
         ("[one]; sys_platform=='darwin'", "; python_version >= '3.13'", true),
+        ("'darwin'", "'darwin' €", true),
+        ("'posix'", "'posix' €", true),
         ("3.11", "3.10", true),
         (">=3.11", "==3.12.*", false),
         ("environments", "# environments", true),
