@@ -13,6 +13,8 @@ use crate::syntax::{members, strings};
 
 /// The name that cargo gives to the public registry.
 const PUBLIC: &str = "crates-io";
+/// The URL by which a patch can name that registry. Cargo ignores a patch for any other URL, however similar.
+const PUBLIC_INDEX: &str = "https://github.com/rust-lang/crates.io-index";
 const TABLES: [&str; 5] = ["dependencies", "dev-dependencies", "build-dependencies", "dev_dependencies", "build_dependencies"];
 
 /// Everything about a crate that decides which other crates it needs.
@@ -204,7 +206,7 @@ impl Patch {
 
     pub(super) fn applies_to(&self, dependency: &Dependency) -> bool {
         let is_its_source = |patched: &String| match &dependency.source {
-            Source::Public => patched == PUBLIC || is_public(patched),
+            Source::Public => patched == PUBLIC || canonical(patched) == PUBLIC_INDEX,
             Source::Named(name) => patched == name,
             Source::Unnamed => true,
             Source::Git { url, .. } => canonical(patched) == *url,

@@ -443,3 +443,13 @@ fn a_new_version_of_an_unused_patch_makes_the_scan_ask_about_every_crate() {
     let questions = repository.changes("app").cargo_changes[0].questions(&Index::new());
     assert_eq!(questions.iter().map(|release| &release.name).collect::<Vec<_>>(), ["lib"]);
 }
+
+#[test]
+fn a_patch_for_another_registry_does_not_replace_a_public_crate() {
+    for (registry, counts) in [("crates-io", false), ("other", true), ("'https://registry.example/crates.io-index'", true)] {
+        let repository = with_helper("");
+        let tables = format!("[dependencies]\nhelper = '1'\n[patch.{registry}]\nhelper.path = '../helper'");
+        repository.write(&[("app/Cargo.toml", &manifest("app", &tables))]);
+        assert_eq!(reasons(&repository, "app").iter().any(|reason| reason.contains("`helper`")), counts, "{registry}");
+    }
+}
