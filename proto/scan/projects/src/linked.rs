@@ -51,7 +51,6 @@ impl Linked {
 
     /// Records where a package has requirements that its `manifest` at `path` does not declare.
     pub(crate) fn add_unknown_requirements(&mut self, path: &Path, manifest: Option<&Manifest>, open: Open<'_>) {
-        let text_of = |path: &Path| decode(&open(path).ok()?);
         match manifest {
             Some(manifest) if manifest.states_requirements() => return,
             Some(manifest) if manifest.computes_requirements() => return self.computed.extend([path.to_owned()]),
@@ -61,9 +60,10 @@ impl Linked {
         }
         for name in ["setup.py", "setup.cfg"].into_iter().filter(|_| path.ends_with("pyproject.toml")) {
             let script = path.with_file_name(name);
-            match text_of(&script).as_deref().and_then(|text| literal_requirements(name, text)) {
+            let content = open(&script);
+            match content.as_deref().ok().and_then(decode).as_deref().and_then(|text| literal_requirements(name, text)) {
                 Some(parts) => self.unread.extend((!parts.is_empty()).then_some(script)),
-                None => self.computed.extend((!is_absent(&open(&script))).then_some(script)),
+                None => self.computed.extend((!is_absent(&content)).then_some(script)),
             }
         }
     }

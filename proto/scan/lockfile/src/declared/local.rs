@@ -23,9 +23,8 @@ const SOURCE_TABLES: [&str; 6] = [
 const PATH_PREFIXES: [&str; 4] = ["${PROJECT_ROOT}/", "{root:uri}/", "file://", "file:"];
 
 /// The keys that clients read only in a project's own manifests, each with the table that contains it.
-const PROJECT_KEYS: [(&str, &[&str]); 4] = [
-    ("", &["dependency-groups"]),
-    ("", &["devDependencies", "overrides", "resolutions", "pnpm", "packageManager"]),
+const PROJECT_KEYS: [(&str, &[&str]); 3] = [
+    ("", &["dependency-groups", "devDependencies", "overrides", "resolutions", "pnpm", "packageManager"]),
     ("/tool/uv", &["dev-dependencies", "override-dependencies", "constraint-dependencies"]),
     ("/tool/pdm", &["dev-dependencies"]),
 ];

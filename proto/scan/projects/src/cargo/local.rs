@@ -10,6 +10,7 @@ use quorate_lockfile::project::{Open, shown};
 
 use crate::directories::{MANIFESTS_MAX, beside, is_absent, matching};
 use crate::manifest::parse;
+use crate::names::{Family, Kind, kind};
 use crate::search::Found;
 
 const MANIFEST: &str = "Cargo.toml";
@@ -123,7 +124,6 @@ pub(super) fn absolute(path: &Path) -> PathBuf {
     shown(std::path::absolute(path).as_deref().unwrap_or(path)).into()
 }
 
-/// Letter case does not count, because it does not on macOS and Windows.
 pub(super) fn is_manifest(path: &Path) -> bool {
-    path.file_name().is_some_and(|name| name.eq_ignore_ascii_case(MANIFEST))
+    kind(path) == Some(Kind::Manifest(Family::Cargo))
 }
