@@ -9,6 +9,8 @@ use crate::syntax::{members, strings};
 /// The tables in which a build tool lists requirements in its own syntax.
 const TOOL_TABLES: [&str; 2] = ["/tool/poetry/dependencies", "/tool/flit/metadata"];
 const SETUP_KEYWORDS: [&str; 3] = ["install_requires", "extras_require", "setup_requires"];
+/// The modules that are known to add no requirements when a `setup.py` imports them.
+const PLAIN_MODULES: [&str; 10] = ["__future__", "codecs", "distutils", "glob", "io", "os", "pathlib", "re", "setuptools", "sys"];
 
 impl Manifest {
     /// Adds the requirements that setuptools or Hatch takes from other files or tables. `read` gets a path that is relative to the manifest.
@@ -95,13 +97,22 @@ pub fn literal_requirements<'t>(file_name: &str, text: &'t str) -> Option<Vec<&'
         sections.filter(|section| section.to_lowercase().contains("require") && section.contains("options")).collect()
     } else {
         let has_hidden_arguments = text.split("**").skip(1).any(|rest| !rest.starts_with(['/', '*', '"', '\'']));
+        let runs_other_code = !text.contains("setup(") || imports(text).any(|module| !PLAIN_MODULES.contains(&module));
         // pbr reads the requirements from files without being told to.
-        if has_hidden_arguments || text.contains("pbr") {
+        if has_hidden_arguments || runs_other_code || text.contains("pbr") {
             return None;
         }
         after_keywords.map(|rest| literal_argument(rest.trim_start().strip_prefix('=')?)).collect::<Option<_>>()?
     };
     parts.iter().all(|part| !part.contains("file:")).then_some(parts)
+}
+
+/// Lists the top-level modules that a script imports. A relative import has an empty name.
+fn imports(script: &str) -> impl Iterator<Item = &str> {
+    let statements = script.split(['\n', ';', ':']).map(str::trim_start);
+    let lists =
+        statements.filter_map(|line| line.strip_prefix("import ").or_else(|| Some(line.strip_prefix("from ")?.split_once(" import")?.0)));
+    lists.flat_map(|list| list.split(',')).filter_map(|module| module.trim().split(['.', ' ']).next())
 }
 
 /// Returns the argument at the start of `code`, if it consists only of strings in lists and dictionaries.
