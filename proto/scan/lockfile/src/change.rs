@@ -37,6 +37,11 @@ impl Entry {
         self.purl == earlier.purl && self.source != Some(Source::Path) && commands.is_some_and(|(own, earlier)| !own.is_subset(earlier))
     }
 
+    /// Returns an extra that this entry asks for, and that `earlier` did not.
+    pub fn extra_added_to(&self, earlier: &Self) -> Option<&String> {
+        self.installation.extras.iter().find(|extra| !earlier.installation.extras.contains(*extra))
+    }
+
     /// The keys of the entry that are neither read nor known to be harmless.
     pub fn unknown_keys(&self) -> impl Iterator<Item = &str> {
         // Packages from other places are held for a review anyway, and a directory is the project's own.
@@ -92,6 +97,7 @@ impl Entry {
                     bundled_names: _,
                     unknown_keys: _,
                     commands: _,
+                    extras: _,
                     registry_name: _,
                     reviewable: _,
                 },
@@ -128,6 +134,7 @@ impl Entry {
         (self.dev == Some(true) || earlier.dev != Some(true))
             && (self.optional == Some(true) || earlier.optional != Some(true))
             && (earlier.marker.is_none() || self.marker.as_deref().map(plain) == earlier.marker.as_deref().map(plain))
+            && self.installation.extras.is_subset(&earlier.installation.extras)
             && self.installation.is_within(&earlier.installation)
     }
 }

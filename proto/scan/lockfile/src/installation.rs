@@ -39,6 +39,8 @@ pub struct Installation {
     pub(crate) unknown_keys: BTreeSet<String>,
     /// The commands that the lock file gives the package, each with its file. `None` if the format states none.
     pub(crate) commands: Option<BTreeSet<String>>,
+    /// The extras that a requirements file asks for.
+    pub(crate) extras: BTreeSet<String>,
     /// The name of the registry in pnpm's settings that the package comes from.
     pub(crate) registry_name: Option<String>,
     /// For something that was not read: the digest of its file, if a reviewer may accept it.
@@ -132,6 +134,7 @@ impl Installation {
         if let Some(commands) = other.commands {
             self.commands.get_or_insert_default().extend(commands);
         }
+        self.extras.extend(other.extras);
         self.file_hosts.extend(other.file_hosts);
         self.unpinned_places.extend(other.unpinned_places);
         self.is_from_source |= other.is_from_source;

@@ -190,12 +190,15 @@ impl Comparison {
             open.entry((package(&item.entry), item.entry.version.clone())).or_default().push(number);
         }
         let mut origins = EarlierOrigins::default();
-        let mut with_new_command = HashSet::<usize>::new();
+        let (mut with_new_command, mut new_extras) = (HashSet::<usize>::new(), HashMap::new());
         for earlier in self.earlier_files.iter().filter(|_| !candidates.is_empty()) {
             for item in earlier.items(revision, &mut notes) {
                 origins.add(&item);
                 if let Some(numbers) = open.get_mut(&(package(&item.entry), item.entry.version.clone())) {
                     with_new_command.extend(numbers.iter().filter(|number| candidates[**number].entry.adds_command_to(&item.entry)));
+                    for &number in numbers.iter().filter(|number| candidates[**number].file == item.file) {
+                        new_extras.extend(candidates[number].entry.extra_added_to(&item.entry).map(|extra| (number, extra.clone())));
+                    }
                     numbers.retain(|number| !candidates[*number].entry.is_covered_by(&item.entry));
                 }
                 if !earlier.is_same_now {
@@ -204,6 +207,10 @@ impl Comparison {
             }
         }
         let open: HashSet<_> = open.into_values().flatten().collect();
+        // A file that gains no package is the only sign that nobody has resolved a new extra.
+        let added = candidates.iter().filter(|item| !versions.then.has(item));
+        let with_new_package: HashSet<_> = added.map(|item| item.file.as_str()).collect();
+        new_extras.retain(|number, _| !with_new_package.contains(candidates[*number].file.as_str()));
         let mut changed = Vec::new();
         for (number, mut item) in candidates.into_iter().enumerate() {
             // A file that differs can include one that does not.
@@ -211,6 +218,7 @@ impl Comparison {
             if open.contains(&number) && !is_unread_as_before {
                 origins.compare(&mut item);
                 changed.extend(not_understood(&item, with_new_command.contains(&number)));
+                changed.extend(new_extras.get(&number).map(|extra| unresolved_extra(&item, extra)));
                 changed.push(item);
             } else {
                 self.leave_out(&item);
@@ -237,6 +245,13 @@ fn not_understood(item: &Item, has_new_command: bool) -> Option<Item> {
     let name = item.entry.name.as_deref().unwrap_or_default();
     let reason = format!("the entry of {name} sets `{key:.40}`, which may change what is installed or run and cannot be checked");
     Some(Item::unread(Path::new(&item.file), item.entry.line.or(Some(1)), reason))
+}
+
+fn unresolved_extra(Item { file, entry }: &Item, extra: &str) -> Item {
+    let name = entry.name.as_deref().unwrap_or_default();
+    let reason =
+        format!("it now requires `{name}[{extra}]`, but pins no new package: pin what that extra needs, or check that it needs none");
+    Item::unread(Path::new(file), entry.line.or(Some(1)), reason)
 }
 
 impl EarlierFile {
@@ -278,6 +293,11 @@ impl EarlierVersions {
 }
 
 impl Versions {
+    /// Returns whether the item's file has any version of its package. An entry without a version is never missed.
+    fn has(&self, Item { file, entry }: &Item) -> bool {
+        stated_version(entry).is_none() || self.0.get(&package(entry)).is_some_and(|files| files.contains_key(file))
+    }
+
     fn add(&mut self, Item { file, entry }: &Item) {
         if let Some(version) = stated_version(entry).filter(|_| !entry.gomod_only) {
             self.0.entry(package(entry)).or_default().entry(file.clone()).or_default().insert(version.clone());

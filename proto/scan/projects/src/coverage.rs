@@ -241,7 +241,7 @@ impl Missing {
     }
 }
 
-fn is_of_pip(path: &Path) -> bool {
+pub(crate) fn is_of_pip(path: &Path) -> bool {
     lock_family(path) == Some(Family::Python) && path.extension().is_some_and(|extension| extension == "txt")
 }
 

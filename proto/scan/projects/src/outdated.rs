@@ -8,7 +8,7 @@ use quorate_lockfile::declared::Subject;
 use quorate_lockfile::project::{Item, shown};
 use serde_json::json;
 
-use crate::coverage::{Coverage, Missing};
+use crate::coverage::{Coverage, Missing, is_of_pip};
 use crate::directories::too_many;
 use crate::review::{States, for_review_in, has_same_dependencies, listed};
 use crate::{File, builds};
@@ -144,10 +144,13 @@ impl Lacking {
         let reason = match cause {
             Cause::New(Subject::Version) => format!("it now requires a version of {names} that is missing from {locks}: {UPDATE}"),
             Cause::New(Subject::Setting) => format!("{locks} was resolved for another value of {names}: {UPDATE}"),
+            // Some compilers leave extras out of a requirements file by default.
+            Cause::New(Subject::Extra) if self.locks.iter().any(|lock| is_of_pip(lock.as_ref())) => format!(
+                "it now requires {names}, which {locks} does not record: compile that file with `--no-strip-extras`, \
+                 or check that this adds no package"
+            ),
             Cause::New(Subject::Extra) => format!("it now requires {names}, which {locks} does not record: {UPDATE}"),
-            Cause::New(Subject::Platforms) => {
-                format!("it now requires {names} on platforms for which {locks} does not record that: {UPDATE}")
-            }
+            Cause::New(Subject::Platforms) => format!("{locks} does not record that it requires {names} on all of its platforms: {UPDATE}"),
             Cause::ChangedExtras => format!("its requirement of {names} is missing from {locks}, and may no longer be optional: {UPDATE}"),
             Cause::Computed if !self.names.is_empty() => format!(
                 "its build computes its requirements, so the scan cannot tell whether the change to {names} adds one that is missing \

@@ -73,6 +73,11 @@ impl Manifest {
         (self.has_unknown_requirements() && !self.has_requirements_for_tool()) || !self.document["build-system"]["backend-path"].is_null()
     }
 
+    /// Lists the packages that a client installs to run the build.
+    pub fn build_requirements(&self) -> impl Iterator<Item = &str> {
+        strings(&self.document["build-system"]["requires"])
+    }
+
     /// Returns the settings in which a build tool may be told where to find the requirements.
     pub fn build_settings(&self) -> String {
         let tools = &self.document["tool"];

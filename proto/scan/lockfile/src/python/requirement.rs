@@ -109,7 +109,7 @@ fn named(what: &str) -> Result<Entry, String> {
     }
     let written = what.split("==").nth(1).and_then(|rest| rest.trim_start_matches('=').split([',', ')']).next()).map(str::trim);
     let requirement = Requirement::<Url>::from_str(what).map_err(|_| invalid())?;
-    Ok(match &requirement.version_or_url {
+    let mut entry = match &requirement.version_or_url {
         Some(VersionOrUrl::Url(url)) => {
             let Entry { source, location, digests, version, .. } = place(url.as_str());
             Entry { digests, source, location, ..Entry::new("pypi", name, version.as_deref()) }
@@ -124,5 +124,7 @@ fn named(what: &str) -> Result<Entry, String> {
             }
         }
         None => Entry { constraint: Some(String::new()), ..Entry::new("pypi", name, None) },
-    })
+    };
+    entry.installation.extras = requirement.extras.iter().map(ToString::to_string).collect();
+    Ok(entry)
 }

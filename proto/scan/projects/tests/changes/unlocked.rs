@@ -548,10 +548,40 @@ fn an_unrelated_change_does_not_explain_a_removal() {
 }
 
 #[test]
-fn a_changed_requirements_file_gets_a_note_unless_it_is_compiled_or_has_hashes() {
-    for (more, has_note) in [("", true), ("  # via app", false), (&format!(" --hash=sha256:{}", "0".repeat(64)), false)] {
+fn a_changed_requirements_file_gets_a_note_even_if_it_is_compiled_or_has_hashes() {
+    let with_hash = format!("lib==2 --hash=sha256:{}", "0".repeat(64));
+    for (now, has_note) in [("lib==1", false), ("lib==2", true), ("lib==2  # via app", true), (&with_hash, true)] {
         let repository = Repository::with(&[("requirements.txt", "lib==1")]);
-        repository.write(&[("requirements.txt", &format!("lib==2{more}"))]);
-        assert_eq!(repository.changes("").project.notes.iter().any(|note| note.contains("indirect")), has_note, "{more}");
+        repository.write(&[("requirements.txt", now)]);
+        assert_eq!(repository.changes("").project.notes.iter().any(|note| note.contains("indirect")), has_note, "{now}");
+    }
+}
+
+#[test]
+fn a_new_extra_of_a_pinned_package_needs_a_review_unless_the_file_gains_a_package() {
+    for (now, counts) in [
+        ("lib[one,two]==1\ncore==1", true),
+        ("lib[one]==1\nlib[two]==1\ncore==1", true),
+        ("lib[one,two]==1\ncore==2", true),
+        ("lib[one,two]==1\ncore==1\nother==1", false),
+        ("lib[One]==1\ncore==2", false),
+        ("lib==1\ncore==1", false),
+    ] {
+        let repository = Repository::with(&[("requirements.txt", "lib[one]==1\ncore==1")]);
+        repository.write(&[("requirements.txt", now)]);
+        let reviewable = repository.changes("").project.items.into_iter().filter(|item| item.entry.reviewable_digest().is_some());
+        let reasons: Vec<_> = reviewable.filter_map(|item| item.entry.unread).collect();
+        assert_eq!(reasons.iter().any(|reason| reason.contains("`lib[two]`")), counts, "{now}: {reasons:?}");
+        assert_eq!(reasons.len(), usize::from(counts), "{now}: {reasons:?}");
+    }
+}
+
+#[test]
+fn a_common_build_requirement_gets_a_note_when_it_is_added_or_changed() {
+    let manifest = |version: u8, requires: &str| format!("[project]\nversion = '{version}'\n[build-system]\nrequires = [{requires}]");
+    for (requires, has_note) in [("'hatchling'", false), ("", false), ("'hatchling==1'", true), ("'hatchling', 'hatch-vcs'", true)] {
+        let repository = Repository::with(&[("pyproject.toml", &manifest(1, "'hatchling'")), ("requirements.txt", "lib==1")]);
+        repository.write(&[("pyproject.toml", &manifest(2, requires))]);
+        assert_eq!(repository.changes("").project.notes.iter().any(|note| note.contains("build requirements")), has_note, "{requires}");
     }
 }
