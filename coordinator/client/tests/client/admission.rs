@@ -122,9 +122,9 @@ fn responder_finds_the_pod(scene: &Scene) {
     scene.site.network.world.file("bad.txt", b"evil==1.0\n");
     for arguments in [&["audit", "-"][..], &["audit", "-", "--against", "bad.txt"]] {
         let ran = piped(scene.site.command(arguments).env("DOCKER_CONFIG", scene.registry.logins()), &kubectl("get pods -A -o json"));
-        let is_way = ["pkg:pypi/evil@1.0", "; from https://", "runs in free/Pod/shop, container shop", &pulled]
+        let is_way = ["FAIL  evil 1.0  (pypi, ", "; from https://", "runs in free/Pod/shop, container shop", &pulled]
             .iter()
-            .all(|words| ran.first().contains(words));
+            .all(|words| ran.first_entry().contains(words));
         assert!(ran.code == 1 && is_way && ran.stdout.matches("FAIL ").count() == 1, "{}{}", ran.stdout, ran.stderr);
     }
     let locked: crate::world::Ran = scene.site.command(&["audit", "--image", &pulled]).output().expect("runs").into();

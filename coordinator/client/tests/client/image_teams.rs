@@ -123,7 +123,8 @@ fn only_the_honest_image_passes(make: fn(&Upstream, &str) -> Build, listed: &str
     let build = make(&team.upstream, LISTED);
     let image = team.push(&[build.layer("base"), build.layer("root")]);
     assert_says(&team.release(&image, &team.declarations(&build)), &[1], "advisory TEAM-9");
-    assert_says(&team.audit(&image, &against), &[1], listed);
+    let (ecosystem, release) = listed.trim_start_matches("pkg:").split_once('/').expect("a package URL");
+    assert_says(&team.audit(&image, &against), &[1], &format!("FAIL  {}  ({ecosystem}, {image})", release.replace('@', " ")));
     assert_admission(&webhook, &image, Some("advisory TEAM-9"));
 }
 
