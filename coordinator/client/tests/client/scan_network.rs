@@ -273,7 +273,8 @@ fn the_flag_of_a_quorum_holds_a_package_that_passes_here() {
     }
 
     let line = format!("pkg:npm/bravo@1.2.0 {} suspect", setup.artifact(&setup.pins[1]).digest);
-    assert_eq!(setup.scan(&[]).1.matches(&line).count(), 1);
+    assert_eq!(screen.matches(&format!("Finding ID: '{line}'")).count(), 1, "{screen}");
+    assert!(!screen.contains("--accept") && screen.contains("passes even after it has become suspect"), "{screen}");
     setup.world.write("project/.quorate-accepted", &line);
     assert_eq!(setup.report(&[])["exit"], 0);
 }
@@ -292,6 +293,8 @@ fn a_failure_that_the_network_has_answered_names_the_commands_that_show_its_code
     {
         assert!(screen.contains(part), "{part} in {screen}");
     }
+    let (_, screen, _) = setup.scan(&["--since=HEAD"]);
+    assert!(screen.contains("quorate diff npm:bravo 1.0.0 1.2.0"), "the diff begins at the pinned version: {screen}");
 }
 
 #[test]

@@ -71,7 +71,7 @@ pub struct Assessment {
     /// The registry or git host whose failure has left the package unchecked.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub failed_host: Option<FailedHost>,
-    /// The value for `--accept` of a failure. A failure may be a hijack, so its entry offers no ready command that accepts it.
+    /// The value for `--accept` of a failure or a flagged release. That may be a hijack, so its entry offers no ready command that accepts it.
     #[serde(skip)]
     pub finding_id: Option<String>,
     /// Why the package does not pass, one paragraph for each reason.

@@ -154,7 +154,7 @@ impl Scanned<'_> {
     }
 
     fn accept_command(self) -> Option<String> {
-        self.row.review.as_ref()?.accept.clone().filter(|_| self.status.stops() && self.status != Decision::Fail)
+        self.row.review.as_ref()?.accept.clone().filter(|_| self.status.stops() && self.assessment.finding_id.is_none())
     }
 
     fn finding_id(self) -> Option<Prose> {

@@ -46,7 +46,8 @@ pub(super) fn of(decided: &Decided<'_>, project: &Project, baseline: Option<&Pat
     assessment.hold_ends = decided.hold_ends().filter(|_| has_open_finding);
     assessment.newly_accepted_in = newly_accepted_in(decided, project, baseline);
     assessment.failed_host = failed_host(decided);
-    assessment.finding_id = decided.acceptance.as_ref().filter(|_| decided.decision == Decision::Fail).map(Acceptance::quoted);
+    let may_be_hijack = |line: &&Acceptance| decided.decision == Decision::Fail || (decided.decision.stops() && line.is_suspect());
+    assessment.finding_id = decided.acceptance.as_ref().filter(may_be_hijack).map(Acceptance::quoted);
 
     if has_open_finding {
         assessment.advice = next_steps::advice(decided, worst, project.standards.same_change().as_deref());

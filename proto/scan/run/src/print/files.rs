@@ -21,12 +21,14 @@ const DESCRIPTIVE_FIELDS: [&str; 10] =
 
 /// Adds the code of `file` that needs a review.
 pub(super) fn add(assessment: &mut Assessment, file: &CheckedFile, decided: &Decided<'_>) {
+    // A reviewer must see everything since the version that the project has used, and not only since the previous release.
+    let version = file.conclusion.artifact.slot.package.version();
+    let mut base = decided.facts.before.iter().map(String::as_str).find(|before| Some(*before) != version);
     let Some(evidence) = &file.evidence else {
         // Others have checked the file, so this machine has no lines to show.
-        assessment.diff_command = diff_command(&file.conclusion.artifact.slot, None, decided.facts.entry().has_several_files());
+        assessment.diff_command = diff_command(&file.conclusion.artifact.slot, base, decided.facts.entry().has_several_files());
         return;
     };
-    let mut base = None;
     let changes = file.code.as_ref().and_then(|code| code.changes.as_ref());
     if let Some(changes) = changes {
         let needing_review = needing_review(changes, decided);

@@ -21,8 +21,8 @@ pub(super) fn describe(assessment: &mut Assessment, decided: &Decided<'_>, netwo
     let weakest = kinds.into_iter().flatten().max().filter(|_| assessment.evidence.is_some());
     assessment.answered_by = weakest.map(|kind| AnsweredBy::new(source, kind));
 
-    let is_by_rebuilders =
-        |file: &&CheckedFile| file.conclusion.disposition != Disposition::Met && kind_of(file) == Some(AttestationKind::Rebuild);
+    let has_finding = |file: &CheckedFile| file.conclusion.disposition != Disposition::Met || file.conclusion.details.departure.is_some();
+    let is_by_rebuilders = |file: &&CheckedFile| has_finding(file) && kind_of(file) == Some(AttestationKind::Rebuild);
     if let Some(file) = files.iter().find(is_by_rebuilders).filter(|_| source == NetworkSource::Network && !assessment.advice.is_empty()) {
         assessment
             .advice

@@ -14,6 +14,7 @@ use quorate_tally::passage::{Clause, Passage};
 use crate::clock::age;
 use crate::collect::findings::{CheckedFile, Evidence, Method, is_against};
 use crate::decide::Decided;
+use crate::settings::accepted::Acceptance;
 use crate::work::failure::Failure;
 
 /// After this time, somebody would probably have noticed a hijack and removed the release.
@@ -24,6 +25,9 @@ pub(super) fn advice(decided: &Decided<'_>, file: Option<&CheckedFile>, change: 
     let clause = decided.clause();
     let is_failure = decided.result.outcome() == Outcome::Violated;
     let mut steps = if is_failure { of_failure(decided, clause) } else { Vec::from_iter(of_hold(decided, file).map(Prose::new)) };
+    if !is_failure && decided.acceptance.as_ref().is_some_and(Acceptance::is_suspect) {
+        steps.push(Prose::new("It may be hijacked. If you accept it, it passes even after it has become suspect."));
+    }
     if file.and_then(|file| file.evidence.as_ref()).is_some_and(|evidence| evidence.method == Method::RememberedRebuild) {
         steps.push(rescan("An earlier rebuild on this machine found this. To repeat the rebuild", "--rebuild --again", change));
     }

@@ -64,6 +64,11 @@ impl Acceptance {
         Self { package: visible(id), digest: None, is_suspect: true }
     }
 
+    /// Returns whether this line lets a package pass even if it is `suspect`.
+    pub(crate) const fn is_suspect(&self) -> bool {
+        self.is_suspect
+    }
+
     /// Returns the shell command that adds this line to `.quorate-accepted`. `program` is the command that the user ran.
     pub(crate) fn command(&self, program: &str) -> String {
         format!("{program} --accept {}", self.quoted())
