@@ -127,7 +127,7 @@ pub(crate) async fn run(session: &Session, targets: &[Target], format: Format, p
             let is_explained = |file: &_| explanations.iter().any(|one| one.assessment.verdict.artifact == *file);
             let only_compared = compared.iter().filter(|file| !is_explained(&file.verdict.artifact));
             let texts = explanations.iter().map(|explanation| human::text(explanation, &compared, paint));
-            render::entries(texts.chain(only_compared.map(|file| comparisons::text(file, paint))), &found.unknown, paint)
+            render::entries(texts.chain(only_compared.map(|file| comparisons::text(file, paint))), &found, paint)
         }
         Format::Json => {
             let report = ReportView { policy: session.trust.policy.digest(), artifacts: explanations, notes: &found.notes };

@@ -52,7 +52,7 @@ pub(crate) fn answer(trust: &Trust, found: Found, format: Format, paint: Paint) 
             let mut files: Vec<_> = found.assessments.iter().collect();
             files.sort_by_key(|file| Reverse(file.disposition));
             let texts = files.into_iter().map(|file| render::verdict(file, paint) + &render::what_to_do(file, None, paint));
-            render::entries(texts, &found.unknown, paint)
+            render::entries(texts, &found, paint)
         }
         Format::Json => json_answer(
             "verify",

@@ -106,5 +106,5 @@ pub(crate) async fn send(server: &Server, declared: &[VerifiedDeclaration]) -> a
     let sent = submitted.buffered(AT_ONCE).try_collect().await;
     let done = bar.position();
     bar.finish_and_clear();
-    sent.with_context(|| format!("{done} of {} are in the log", declared.len()))
+    sent.with_context(|| format!("{done} of {} signed statements are in the log", declared.len()))
 }

@@ -11,7 +11,7 @@ use quorate_tally::conclusion::Details;
 use quorate_tally::{Ballot, Consequence, Disposition, Flag, Proposal, State, Vote};
 use quorate_verify::assess::{Assessment, PublishedFile, Subject};
 use quorate_verify::claim::{LogCheck, Opinion, VerdictCheck};
-use quorate_verify::session::UnknownPackage;
+use quorate_verify::session::Found;
 use quorate_verify::trusted_log::Witnessed;
 
 /// Width of the labels below the first line.
@@ -72,8 +72,11 @@ pub(crate) fn verdict(assessment: &Assessment, paint: Paint) -> String {
 }
 
 /// Joins the entries about files, and adds a hold for the `unknown` packages, which have none. The notes say what is known instead.
-pub(crate) fn entries(texts: impl Iterator<Item = String>, unknown: &[UnknownPackage], paint: Paint) -> String {
+pub(crate) fn entries(texts: impl Iterator<Item = String>, found: &Found, paint: Paint) -> String {
     let mut texts: Vec<_> = texts.collect();
+    // A release that an advisory names has its own entry, even if nobody has rebuilt it.
+    let advised: Vec<_> = found.assessments.iter().filter_map(|one| one.subject.question().package).map(ToString::to_string).collect();
+    let unknown: Vec<_> = found.unknown.iter().filter(|package| advised.iter().all(|release| release != package.purl())).collect();
     if texts.is_empty() || !unknown.is_empty() {
         let label = paint.tone(Decision::Hold.tone(), Decision::Hold.label());
         let names: Vec<_> = unknown.iter().map(|package| plain(package.purl())).collect();

@@ -133,6 +133,18 @@ fn verify_shows_an_advisory_against_a_release_once_for_each_file_and_for_each_re
     for (target, entries) in [("pkg:pypi/cleared@1.0", 1), ("pkg:pypi/cleared@2.0", 1), ("pkg:pypi/cleared", 2)] {
         let ran = network.ask(&["verify", target]);
         assert_eq!((ran.code, ran.stdout.matches("FAIL  ").count()), (1, entries), "{target}: {}", ran.stdout);
+        assert!(!ran.stdout.contains("HOLD  "), "{target}: {}", ran.stdout);
+    }
+}
+
+#[test]
+fn an_update_names_the_option_that_adopts_the_signers_whom_the_policy_lacks() {
+    let network = network();
+    let policy = std::fs::read_to_string(network.world.path("policy.toml")).expect("written");
+    network.world.file("plain.toml", policy.split_once("[[person]]").expect("a signer").0.as_bytes());
+    for (options, has_note) in [(&[][..], true), (&["--people"], false), (&[], false)] {
+        let ran = network.ask(&[&["trust", "update", "--yes", "--policy", "plain.toml"], options].concat());
+        assert_eq!((ran.code, ran.stderr.contains("pass --people")), (0, has_note), "{options:?}: {}", ran.stderr);
     }
 }
 

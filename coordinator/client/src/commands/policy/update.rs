@@ -22,6 +22,10 @@ use crate::output::view::json_answer;
 const FOR_ALL: &str = "warning: earlier releases will need the new threshold too, and may become `pending`: to keep their verdicts, \
     a policy needs `[log]` and `version = 5` or later before it is updated";
 
+/// The note if the coordinator trusts people whose advisories the user would miss.
+const OTHER_SIGNERS: &str = "note: the coordinator trusts signers that your policy lacks, so their advisories and approvals do not count: \
+    pass --people to review and adopt them";
+
 /// `policy update`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
@@ -70,9 +74,7 @@ pub(crate) async fn run(args: &Args, server: Option<&str>, path: Option<PathBuf>
         (true, _) => (Exit::Met, current.to_owned()),
         (false, true) if args.sigstore.roots => (Exit::Met, format!("`{}` is updated: restart the node that uses it", path.display())),
         (false, true) => (Exit::Met, format!("`{}` is updated", path.display())),
-        (false, false) => {
-            (Exit::NotEnoughEvidence, "nothing was changed: compare the new keys, and pass --yes to take them over".to_owned())
-        }
+        (false, false) => (Exit::NotEnoughEvidence, "nothing was changed: compare the new keys, and pass --yes to adopt them".to_owned()),
     };
     let stdout = match format {
         Format::Json => json_answer("policy update", exit, &UpdateView { changes: &changes, written }),
@@ -96,6 +98,10 @@ async fn of_members(args: &Args, server: &Server, own: &Policy) -> anyhow::Resul
         Some(index) => own.with_members_and_joins_of(&theirs, taken, index)?,
         None => own.with_members_of(&theirs, taken)?,
     };
+    let trusted = init::signers(&new);
+    if init::signers(&theirs).iter().any(|signer| trusted.iter().all(|own| own.get("key") != signer.get("key"))) {
+        say(OTHER_SIGNERS);
+    }
     let mut changes = differences(&members(own), &members(&new));
     changes.extend((own.threshold() != new.threshold()).then(|| format!("threshold {}, was {}", new.threshold(), own.threshold())));
     let joins = new.joins().iter().filter(|join| !own.joins().contains(join) && join.threshold < new.threshold());
@@ -139,7 +145,7 @@ fn members(policy: &Policy) -> Vec<String> {
 }
 
 fn agrees(changes: &str) -> io::Result<bool> {
-    eprint!("{changes}Take these changes over? [y/N] ");
+    eprint!("{changes}Apply these changes? [y/N] ");
     let mut answer = String::new();
     io::stdin().read_line(&mut answer)?;
     Ok(["y", "yes"].contains(&answer.trim().to_lowercase().as_str()))
