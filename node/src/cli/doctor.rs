@@ -87,7 +87,7 @@ fn cloning(source: &SourceConfig) -> Finding {
         weight: Weight::Optional,
         found: source.git_warning().map_or_else(|| Ok("on".to_owned()), Err),
         install: None,
-        why: "compares releases with their repositories, which shows uploads with a stolen token",
+        why: "without a release's repository, the node cannot detect an upload with a stolen token",
     }
 }
 

@@ -5,8 +5,10 @@ use std::str::FromStr;
 use quorate_proto::PackageType;
 
 /// The question for an operator who joins a network.
-pub(super) const QUESTION: &str = "Registries whose every release the network may have this node rebuild, which can keep it busy all day \
-    (`all`, some of pypi,npm,cargo,deb,golang,maven, or nothing for none):";
+pub(super) const QUESTION: &str = "The network may ask this node to check every release in a registry, which can\n\
+    keep the node busy all day. Enter `all`, a list such as `pypi,npm` (also cargo,\n\
+    deb, golang and maven), or nothing to allow none.\n\
+    Registries to allow:";
 
 /// The value of `watch.network_registries`, sorted.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
