@@ -452,6 +452,10 @@ fn verified_findings_show_their_lines_and_count_until_they_are_replaced_whatever
     setup.attest(2, &[0, 1], CodeStatus::Unexplained);
     let (_, screen, _) = setup.scan(&[]);
     assert!(screen.contains("notReviewed();"), "{screen}");
+    setup.world.write("project/.quorate-accepted", &format!("pkg:npm/bravo@1.2.0 {} suspect", artifact.digest));
+    let (_, screen, _) = setup.scan(&["--since=HEAD"]);
+    assert!(screen.contains("Newly accepted") && screen.contains("notReviewed();"), "{screen}");
+    setup.world.write("project/.quorate-accepted", "");
     let verify = |target: &str, server: &str| {
         let mut command = setup.network.world.command(&["verify", target, "--policy=policy.toml", server]);
         command.env("QUORATE_CACHE_DIR", setup.world.path("named")).output().expect("runs").status.code()

@@ -30,7 +30,8 @@ pub(super) fn describe(assessment: &mut Assessment, decided: &Decided<'_>, netwo
     }
 
     let objection = files.iter().find_map(|file| network.objection(package, file.digest()));
-    if let Some(evidence) = objection.filter(|_| assessment.files.is_empty() && !assessment.advice.is_empty()) {
+    let needs_review = !assessment.advice.is_empty() || assessment.newly_accepted_in.is_some();
+    if let Some(evidence) = objection.filter(|_| assessment.files.is_empty() && needs_review) {
         assessment.files = super::files::stored_reviews(evidence);
     }
 
