@@ -37,6 +37,8 @@ pub(crate) struct Missing {
     pub(crate) locks: Vec<PathBuf>,
     /// Each requirement, with the manifest that declares it.
     pub(crate) requirements: BTreeSet<(PathBuf, Declared)>,
+    /// The packages in those lock files that are requirements files.
+    pub(crate) pins: BTreeSet<String>,
     /// The switches of all manifests that are installed with it.
     pub(crate) switches: BTreeMap<PathBuf, Switches>,
     /// Its local dependencies, apart from the members of the workspace.
@@ -129,13 +131,7 @@ impl<'a> Coverage<'a> {
             let place_in = |lock: &Lock<'_>| {
                 let beside = self.manifests.iter().filter(|(root, _)| root.parent() == Some(project_of(&lock.file.path)));
                 let beside = beside.filter(|(root, _)| **root == path || !(is_script(root) || is_script(path)));
-                Some(Place {
-                    member: lock.member(member)?,
-                    manifest: its,
-                    roots: beside.map(|(_, root)| root).collect(),
-                    own: &own,
-                    is_resolved_by_pip: is_of_pip(path),
-                })
+                Some(Place { member: lock.member(member)?, manifest: its, roots: beside.map(|(_, root)| root).collect(), own: &own })
             };
             let places: Vec<_> = locks.iter().filter_map(|lock| Some((self.contents(lock), place_in(lock)?))).collect();
             let is_covered = |declared: &Declared| places.iter().any(|(locked, place)| locked.covers(declared, place));
@@ -151,6 +147,7 @@ impl<'a> Coverage<'a> {
                 }
             }
         }
+        missing.pins = locks.iter().flat_map(|lock| self.contents(lock).requirement_names()).cloned().collect();
         Missing { locks: locks.iter().map(|lock| lock.file.path.clone()).collect(), linked, ..missing }
     }
 

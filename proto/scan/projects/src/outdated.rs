@@ -75,16 +75,23 @@ impl Outdated {
     /// Adds the requirements that are `missing` for `file`, unless they were `known` to be, and nothing can have switched them on.
     fn add_declared(&mut self, file: &File, missing: &Missing, known: &Missing) {
         let has_switched = missing.switches.iter().any(|(other, its)| known.switches.get(other) != Some(its));
+        // A compiler may leave extras out of a requirements file, so a new package is the only sign that it has resolved them.
+        let is_recompiled = !missing.pins.is_subset(&known.pins);
+        let open = || missing.requirements.iter().filter(|(_, declared)| !(is_recompiled && declared.subject() == Subject::Extra));
+        // Installing a compiled file switches on no extra, unless the file also names the manifest's directory.
+        let installs_extras = missing.pins.is_empty() || is_of_pip(&file.path);
         // One update of the lock file settles all of a manifest's declarations, so the finding names only those of the first subject.
         let mut first_subjects = BTreeMap::new();
-        for (member, declared) in missing.requirements.difference(&known.requirements) {
+        for (member, declared) in open().filter(|requirement| !known.requirements.contains(requirement)) {
             first_subjects.entry(member).and_modify(|first| *first = declared.subject().min(*first)).or_insert(declared.subject());
         }
-        for requirement @ (member, declared) in &missing.requirements {
+        for requirement @ (member, declared) in open() {
             let subject = declared.subject();
             let (cause, is_named) = match first_subjects.get(member).filter(|_| !known.requirements.contains(requirement)) {
                 Some(&first) => (Cause::New(first), subject == first),
-                None if has_switched && matches!(subject, Subject::Version | Subject::Extra) => (Cause::ChangedExtras, true),
+                None if has_switched && (subject == Subject::Version || (subject == Subject::Extra && installs_extras)) => {
+                    (Cause::ChangedExtras, true)
+                }
                 None => continue,
             };
             let lacking = self.about(file.at(member), cause, missing);
@@ -144,11 +151,6 @@ impl Lacking {
         let reason = match cause {
             Cause::New(Subject::Version) => format!("it now requires a version of {names} that is missing from {locks}: {UPDATE}"),
             Cause::New(Subject::Setting) => format!("{locks} was resolved for another value of {names}: {UPDATE}"),
-            // Some compilers leave extras out of a requirements file by default.
-            Cause::New(Subject::Extra) if self.locks.iter().any(|lock| is_of_pip(lock.as_ref())) => format!(
-                "it now requires {names}, which {locks} does not record: compile that file with `--no-strip-extras`, \
-                 or check that this adds no package"
-            ),
             Cause::New(Subject::Extra) => format!("it now requires {names}, which {locks} does not record: {UPDATE}"),
             Cause::New(Subject::Platforms) => format!("{locks} does not record that it requires {names} on all of its platforms: {UPDATE}"),
             Cause::ChangedExtras => format!("its requirement of {names} is missing from {locks}, and may no longer be optional: {UPDATE}"),

@@ -48,7 +48,9 @@ pub(crate) fn changes(states @ States { folder, now, then }: States<'_>, above: 
     items.extend(
         of_removals(folder, now, &changed, &mut cargo.changes, notes).into_iter().chain(beyond::workspaces(folder, now, &coverage)),
     );
-    items.extend(unlocked_scripts(now, then).chain(orphaned_locks(folder, now)).chain(newly_excluded(now, then)));
+    items.extend(
+        unlocked_scripts(now, then).chain(uncompiled_inputs(now, then)).chain(orphaned_locks(folder, now)).chain(newly_excluded(now, then)),
+    );
     let followed = outdated.followed.iter().map(|file| &file.path).chain(cargo.followed.difference(&cargo.members));
     Unlocked { items, locked_elsewhere: locked_elsewhere(states, followed, &explained), cargo_changes: cargo.changes }
 }
@@ -131,6 +133,16 @@ fn unlocked_scripts(now: &Found, then: &Found) -> impl Iterator<Item = Item> {
     scripts.filter(has_dependencies).map(|script| for_review(&script, "no lock file pins its dependencies any longer".to_owned()))
 }
 
+/// Returns an item for each input of pip-compile that has lost its compiled file.
+fn uncompiled_inputs(now: &Found, then: &Found) -> impl Iterator<Item = Item> {
+    // The search finds such an input only if it has no compiled file.
+    let inputs = now.files.iter().filter(|file| file.path.extension().is_some_and(|extension| extension == "in"));
+    let was_compiled = |input: &&File| then.files.iter().any(|earlier| earlier.path == input.path.with_extension("txt"));
+    inputs
+        .filter(was_compiled)
+        .map(|input| for_review(input, "its compiled file is gone, so nothing pins its indirect dependencies".to_owned()))
+}
+
 /// Returns an item for each lock file whose script is gone. uv runs a renamed script without its lock file.
 fn orphaned_locks(folder: &Earlier, now: &Found) -> impl Iterator<Item = Item> {
     let is_orphaned =
@@ -190,14 +202,18 @@ fn of_removals(
         let is_still_required = required_by.iter().any(|parent| !loses_extras(parent, &manifests, lock, folder));
         let has_changed_manifest = manifests.iter().any(|manifest| may_need_less(manifest, lock, folder));
         let names = listed(&names);
-        let item = (is_still_required || (needs_changed_manifest && !has_changed_manifest))
-            .then(|| for_review(lock, format!("it drops the pin of {names} for no visible reason, so a client may install any version")));
+        let item = (is_still_required || (needs_changed_manifest && !has_changed_manifest)).then(|| {
+            for_review(
+                lock,
+                format!("it drops or narrows the pin of {names}, which may still be needed, so a client may install any version"),
+            )
+        });
         if let Some(change) = cargo_changes.iter_mut().find(|change| change.lock_file() == lock.path) {
             change.removal = item;
         } else if let Some(item) = item {
             items.push(item);
         } else {
-            let file = lock.path.display();
+            let file = shown(&lock.path);
             notes.insert(format!(
                 "`{file}` drops {names}, and the scan cannot tell whether another package still needs that: install with `{strict_option}`"
             ));

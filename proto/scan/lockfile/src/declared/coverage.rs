@@ -46,6 +46,8 @@ enum Client {
     Bun,
     /// uv needs the extras and platforms too.
     Uv(Recorded),
+    /// A requirements file may name the extras of its packages.
+    Pip,
     Other,
 }
 
@@ -63,8 +65,6 @@ pub struct Place<'a> {
     pub roots: Vec<&'a Manifest>,
     /// The project's packages.
     pub own: &'a OwnPackages,
-    /// Whether a requirements file installs the manifest, so that pip adds whatever that file lacks.
-    pub is_resolved_by_pip: bool,
 }
 
 impl OwnPackages {
@@ -90,6 +90,7 @@ impl Locked {
             "bun.lock" => Client::Bun,
             _ if file_name.starts_with("pnpm-lock.") => Client::Pnpm,
             _ if file_name == "uv.lock" || (kind == PackageType::Pypi && is_lock_of_uv(text)) => Client::Uv(Recorded::of(text)),
+            _ if file_name.rsplit('.').next() == Some("txt") => Client::Pip,
             _ => Client::Other,
         };
         let has_unread_entries = entries.as_ref().is_none_or(|entries| entries.iter().any(|entry| entry.unread.is_some()));
@@ -120,12 +121,17 @@ impl Locked {
         self.versions.contains_key(&comparable(self.kind, name))
     }
 
+    /// Lists the packages in a requirements file. A lock file of another kind has none.
+    pub fn requirement_names(&self) -> impl Iterator<Item = &String> {
+        self.versions.keys().filter(|_| matches!(self.client, Client::Pip))
+    }
+
     /// Returns whether an installation needs nothing new for `declared`.
     pub fn covers(&self, declared: &Declared, place: &Place<'_>) -> bool {
         let name = comparable(self.kind, &declared.name);
         match (&declared.role, &self.client) {
             (Role::Use { .. }, Client::Uv(recorded)) => recorded.has_use(place.manifest, declared),
-            (Role::Use { extra: Some(extra), .. }, _) if place.is_resolved_by_pip => self.text.lines().any(|line| {
+            (Role::Use { extra: Some(extra), .. }, Client::Pip) => self.text.lines().any(|line| {
                 let (pinned, rest) = split_requirement(line);
                 normal(pinned) == name
                     && rest.split_once(']').is_some_and(|(extras, _)| extras.split(['[', ',', ' ']).any(|one| normal(one) == *extra))
@@ -187,7 +193,7 @@ impl Locked {
             Client::Npm(lock) => is_own && installed_for(&place.member, name, lock).is_some_and(|entry| entry["link"] == true),
             Client::Yarn | Client::Bun => is_own,
             Client::Pnpm => is_own && (declared.role == Role::Peer || self.has_link(declared)),
-            Client::Uv(_) | Client::Other => {
+            Client::Uv(_) | Client::Pip | Client::Other => {
                 let leads_to_it = |one: &&Manifest| one.has_local_source_of(name) || one.own().is_some_and(|(own, _)| normal(own) == name);
                 self.local.contains(name) && place.roots.iter().chain([&place.manifest]).any(leads_to_it)
             }

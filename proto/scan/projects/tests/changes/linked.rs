@@ -421,11 +421,22 @@ source = { registry = "https://registry.example/" }"#;
 }
 
 #[test]
-fn a_new_extra_counts_if_pip_installs_the_manifest_and_its_file_does_not_name_the_extra() {
-    for (pins, counts) in [("-e .\nlib==1", true), ("-e .\nlib[one,two]==1", false), ("lib==1", false)] {
-        let files = [("app/pyproject.toml", "[project]\ndependencies = ['lib']"), ("app/requirements.txt", pins)];
-        assert_eq!(needs_review(&files, ("app/pyproject.toml", "lib", "lib[two]")), counts, "{pins}");
+fn a_new_extra_counts_unless_the_requirements_file_names_it_or_gains_a_package() {
+    for (pins, more, counts) in [
+        ("-e .\nlib==1", "", true),
+        ("lib==1", "", true),
+        ("-e .\nlib[one,two]==1", "", false),
+        ("-e .\nlib==1", "\nother==1", false),
+        ("lib==1", "\nother==1", false),
+    ] {
+        let repository = Repository::with(&[("app/pyproject.toml", "[project]\ndependencies = ['lib']"), ("app/requirements.txt", pins)]);
+        repository.write(&[("app/pyproject.toml", "[project]\ndependencies = ['lib[two]']")]);
+        repository.write(&[("app/requirements.txt", &format!("{pins}{more}"))]);
+        assert_eq!(!reasons(&repository, "app").is_empty(), counts, "{pins}{more}");
     }
+    let manifest = "[project]\ndependencies = ['lib[two]']\noptional-dependencies.test = ['lib']";
+    let files = [("app/pyproject.toml", manifest), ("app/requirements.txt", "lib==1")];
+    assert!(!needs_review(&files, ("app/pyproject.toml", "test", "dev")), "the compiler has left out an earlier extra");
 }
 
 #[test]

@@ -296,7 +296,7 @@ fn manifests_of_cargo_and_python_count_in_the_same_way() {
         ("Cargo.toml", "[dependencies]\nlib = X", "'1'", "'1.2.1'", true),
         ("cargo.toml", "[dependencies]\nlib = X", "'1'", "'1.2.1'", true),
         ("Cargo.toml", "[dependencies]\nlib = X", "'1'", "{ git = 'https://git.example/lib' }", true),
-        ("pyproject.toml", "[project]\ndependencies = ['X']", "my-lib", "My.Lib[a] >=1.1, <2", false),
+        ("pyproject.toml", "[project]\ndependencies = ['X']", "my-lib", "My.Lib >=1.1, <2", false),
         ("pyproject.toml", "[project]\ndependencies = ['X']", "my-lib", "my-lib==1.2.1; os_name == \"posix\"", true),
         ("uv.toml", "constraint-dependencies = ['X']", "my-lib", "my-lib<1.2", true),
         ("uv.toml", "override-dependencies = ['X']", "my-lib", "absent==1", false),
@@ -584,4 +584,13 @@ fn a_common_build_requirement_gets_a_note_when_it_is_added_or_changed() {
         repository.write(&[("pyproject.toml", &manifest(2, requires))]);
         assert_eq!(repository.changes("").project.notes.iter().any(|note| note.contains("build requirements")), has_note, "{requires}");
     }
+}
+
+#[test]
+fn a_deleted_compiled_file_needs_a_review_unless_its_input_is_gone_too() {
+    let repository = Repository::with(&[("requirements.in", "lib==1"), ("requirements.txt", "lib==1\ncore==1"), ("yarn.lock", "")]);
+    repository.git(&["rm", "requirements.txt"]);
+    assert_eq!(repository.changed(""), ["unread requirements.in"]);
+    repository.git(&["rm", "requirements.in"]);
+    assert_eq!(repository.changed(""), NONE);
 }
