@@ -35,6 +35,7 @@ pub mod settings;
 mod sparse;
 mod tracked;
 mod unlocked;
+mod unpinned;
 mod vendored;
 mod workspace;
 

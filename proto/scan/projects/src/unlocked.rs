@@ -21,7 +21,7 @@ use crate::removals::{Removal, loses_extras, may_need_less};
 use crate::review::{States, for_review, listed};
 use crate::search::Found;
 use crate::tracked::Tracked;
-use crate::{File, Origin, beyond, outdated};
+use crate::{File, Origin, beyond, outdated, unpinned};
 
 /// What a change does apart from the entries of lock files.
 pub(crate) struct Unlocked {
@@ -37,7 +37,7 @@ pub(crate) struct Unlocked {
 pub(crate) fn changes(states @ States { folder, now, then }: States<'_>, above: &[File], notes: &mut BTreeSet<String>) -> Unlocked {
     let (changed, coverage) = (changed_files(states), Coverage::of(now, &File::open));
     let (outdated, mut cargo) = (outdated::compare(states, &coverage, &changed), cargo::compare(states));
-    notes.extend(outdated.notes.into_iter().chain(unpinned_notes(states, &coverage, &changed)));
+    notes.extend(outdated.notes.into_iter().chain(unpinned::notes(states, &coverage, &changed)));
     let of_cargo: Vec<_> = cargo.changes.iter().flat_map(|change| change.findings(&Index::new()).items).collect();
     let explained: BTreeSet<_> = outdated.items.iter().chain(&cargo.items).chain(&of_cargo).map(|item| item.file.clone()).collect();
     let mut seen = BTreeSet::new();
@@ -53,22 +53,6 @@ pub(crate) fn changes(states @ States { folder, now, then }: States<'_>, above: 
     );
     let followed = outdated.followed.iter().map(|file| &file.path).chain(cargo.followed.difference(&cargo.members));
     Unlocked { items, locked_elsewhere: locked_elsewhere(states, followed, &explained), cargo_changes: cargo.changes }
-}
-
-/// Returns a note for each changed file that may make a Python client install packages that nothing pins.
-fn unpinned_notes(States { folder, now, .. }: States<'_>, coverage: &Coverage<'_>, changed: &BTreeSet<&Path>) -> Vec<String> {
-    let mut notes = Vec::new();
-    // Comments and hashes prove nothing, because people edit compiled files, and uv adds packages even to a file with hashes.
-    for File { path, .. } in Coverage::files_of_pip(now).filter(|file| changed.contains(file.path.as_path())) {
-        notes.push(format!("the scan cannot tell whether `{}` pins all indirect dependencies: install with `--no-deps`", shown(path)));
-    }
-    for (path, manifest) in changed.iter().filter_map(|path| Some((path, coverage.manifest(path)?))) {
-        let earlier = folder.open(path).ok().and_then(|bytes| parse(path, &bytes));
-        if manifest.build_requirements().any(|line| earlier.iter().flat_map(Manifest::build_requirements).all(|other| other != line)) {
-            notes.push(format!("`{}` has new build requirements, and the scan does not check those packages", shown(path)));
-        }
-    }
-    notes
 }
 
 /// Returns the manifests without a lock file that a finding has `explained`, or that need no more than to be `followed` as a dependency.

@@ -594,3 +594,25 @@ fn a_deleted_compiled_file_needs_a_review_unless_its_input_is_gone_too() {
     repository.git(&["rm", "requirements.in"]);
     assert_eq!(repository.changed(""), NONE);
 }
+
+#[test]
+fn a_requirements_file_that_stays_as_it_is_gets_a_note_when_its_input_changes() {
+    let manifest = "[project]\nversion = '1'\ndependencies = ['lib']\n[dependency-groups]\ndev = ['core']";
+    let files = [
+        ("pyproject.toml", manifest),
+        ("requirements.in", "lib"),
+        ("requirements.txt", "lib==1"),
+        ("requirements-dev.txt", "lib==1\ncore==1"),
+    ];
+    for (edits, has_note) in [
+        (&[("pyproject.toml", &*manifest.replace("'lib'", "'lib', 'core'"))][..], true),
+        (&[("pyproject.toml", &manifest.replace("'1'", "'2'"))], false),
+        (&[("requirements.in", "lib\ncore")], true),
+        (&[("requirements.in", "lib\ncore"), ("requirements.txt", "lib==1\ncore==1")], false),
+    ] {
+        let repository = Repository::with(&files);
+        repository.write(edits);
+        let notes = repository.changes("").project.notes;
+        assert_eq!(notes.iter().any(|note| note.contains("requirements.txt` still pins")), has_note, "{edits:?}: {notes:?}");
+    }
+}
