@@ -10,6 +10,7 @@ mod linked;
 mod patches;
 mod tracked;
 mod unlocked;
+mod unpinned;
 
 use std::fs;
 use std::path::{Path, PathBuf};
