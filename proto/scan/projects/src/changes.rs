@@ -208,7 +208,7 @@ impl Comparison {
         }
         let open: HashSet<_> = open.into_values().flatten().collect();
         // A file that gains no package is the only sign that nobody has resolved a new extra.
-        let added = candidates.iter().filter(|item| !versions.then.has(item));
+        let added = candidates.iter().filter(|item| !new_extras.is_empty() && !versions.then.has(item));
         let with_new_package: HashSet<_> = added.map(|item| item.file.as_str()).collect();
         new_extras.retain(|number, _| !with_new_package.contains(candidates[*number].file.as_str()));
         let mut changed = Vec::new();

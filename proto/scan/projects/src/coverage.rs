@@ -151,6 +151,12 @@ impl<'a> Coverage<'a> {
         Missing { locks: locks.iter().map(|lock| lock.file.path.clone()).collect(), linked, ..missing }
     }
 
+    /// Lists the requirements files that may cover the manifest at `path`.
+    pub(crate) fn requirements_files_of(&self, path: &Path) -> impl Iterator<Item = &Path> {
+        let locks = self.project_of(path).map(|nearest| self.locks_for(path, nearest)).unwrap_or_default();
+        locks.into_iter().map(|lock| lock.file.path.as_path()).filter(|lock| is_of_pip(lock))
+    }
+
     /// Returns the lock files that may cover the manifest at `path`, whose nearest one is in the directory `nearest`.
     fn locks_for(&self, path: &Path, nearest: &Path) -> Vec<&Lock<'a>> {
         let mut locks: Vec<_> = self.locks_of(path).filter(|lock| path.starts_with(project_of(&lock.file.path))).collect();

@@ -1,13 +1,13 @@
 //! Says which changes may make a Python client install packages that nothing pins, where the files cannot show whether they do.
 
 use std::collections::BTreeSet;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use quorate_lockfile::declared::Manifest;
 use quorate_lockfile::project::shown;
 
 use crate::File;
-use crate::coverage::{Coverage, is_of_pip};
+use crate::coverage::Coverage;
 use crate::manifest::parse;
 use crate::review::States;
 
@@ -31,8 +31,8 @@ pub(crate) fn notes(states @ States { folder, now, .. }: States<'_>, coverage: &
         }
         // A pin in any requirements file covers a dependency, because no file says which groups it was compiled for.
         if earlier.is_some_and(|earlier| !manifest.has_dependencies_of(&earlier)) {
-            let is_left = |lock: &&PathBuf| is_of_pip(lock) && !changed.contains(lock.as_path());
-            notes.extend(coverage.missing(path).locks.iter().filter(is_left).map(|lock| not_compiled(lock, path)));
+            let unchanged = coverage.requirements_files_of(path).filter(|lock| !changed.contains(lock));
+            notes.extend(unchanged.map(|lock| not_compiled(lock, path)));
         }
     }
     notes
