@@ -8,7 +8,7 @@ use quorate_lockfile::project::shown;
 
 use crate::File;
 use crate::coverage::Coverage;
-use crate::manifest::parse;
+use crate::manifest::read_manifest;
 use crate::review::States;
 
 /// Returns a note for each such change. `changed` has the manifests, settings and lock files that differ from the revision.
@@ -25,7 +25,7 @@ pub(crate) fn notes(states @ States { folder, now, .. }: States<'_>, coverage: &
         }
     }
     for (path, manifest) in changed.iter().filter_map(|path| Some((path, coverage.manifest(path)?))) {
-        let earlier = folder.open(path).ok().and_then(|bytes| parse(path, &bytes));
+        let earlier = read_manifest(path, &|path| folder.open(path));
         if manifest.build_requirements().any(|line| earlier.iter().flat_map(Manifest::build_requirements).all(|other| other != line)) {
             notes.push(format!("`{}` has new build requirements, and the scan does not check those packages", shown(path)));
         }

@@ -71,3 +71,11 @@ fn a_requirements_file_that_stays_as_it_is_gets_a_note_when_its_input_changes() 
         assert_eq!(notes.iter().any(|note| note.contains("requirements.txt` still pins")), has_note, "{edits:?}: {notes:?}");
     }
 }
+
+#[test]
+fn a_new_version_of_a_project_that_lists_its_requirements_in_a_file_gets_no_note() {
+    let manifest = "[project]\nversion = '1'\ndynamic = ['dependencies']\n[tool.setuptools.dynamic]\ndependencies.file = ['deps']";
+    let repository = Repository::with(&[("pyproject.toml", manifest), ("deps", "lib"), ("requirements.txt", "lib==1")]);
+    repository.write(&[("pyproject.toml", &manifest.replace("'1'", "'2'"))]);
+    assert_eq!(repository.changes("").project.notes, NONE);
+}
