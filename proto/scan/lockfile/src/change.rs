@@ -134,7 +134,7 @@ impl Entry {
         (self.dev == Some(true) || earlier.dev != Some(true))
             && (self.optional == Some(true) || earlier.optional != Some(true))
             && (earlier.marker.is_none() || self.marker.as_deref().map(plain) == earlier.marker.as_deref().map(plain))
-            && self.installation.extras.is_subset(&earlier.installation.extras)
+            && self.extra_added_to(earlier).is_none()
             && self.installation.is_within(&earlier.installation)
     }
 }

@@ -12,7 +12,7 @@ use serde_json::Value;
 
 use crate::declared::{is_script, script_metadata, split_requirement};
 use crate::python::normal;
-use crate::syntax::{from_toml, from_yaml, members};
+use crate::syntax::{from_toml, from_yaml, members, strings};
 use crate::{decode, without_secrets};
 
 /// The names of the files that package clients read in a project's directory, or in one above it.
@@ -306,8 +306,7 @@ fn settings_of_uv(table: &Value, prefix: &str) -> impl Iterator<Item = (String, 
 
 /// Returns a setting for each build requirement that is unusual or has an address. Its versions do not count, because none is pinned.
 fn unusual_build_requirements(document: &Value) -> impl Iterator<Item = (String, String)> {
-    let lines = document["build-system"]["requires"].as_array().into_iter().flatten().filter_map(Value::as_str);
-    lines.filter_map(|line| {
+    strings(&document["build-system"]["requires"]).filter_map(|line| {
         let name = normal(split_requirement(line).0);
         let address = line.contains(['@', '/']).then_some(line);
         let is_usual = address.is_none() && USUAL_BUILD_REQUIREMENTS.contains(&name.as_str());
