@@ -98,8 +98,10 @@ fn a_failure_has_an_id_but_no_ready_acceptance_and_a_baseline_does_not_hide_it()
     let (code, failed, _) = scan(&world, &["--report=json=../known.json"]);
     assert!(code == Some(1) && !failed.contains("--accept"), "{failed}");
 
-    let (code, table, _) = scan(&world, &["--baseline=../known.json"]);
-    assert!(code == Some(0) && table.starts_with("WARN  bravo") && table.contains(INJECTED), "{table}");
+    for options in [&["--baseline=../known.json"][..], &["--baseline=../known.json", "--since=HEAD"]] {
+        let (code, table, _) = scan(&world, options);
+        assert!(code == Some(0) && table.starts_with("WARN  bravo") && table.contains(INJECTED), "{options:?}: {table}");
+    }
 
     let id = failed.lines().find_map(|line| line.trim().strip_prefix("Finding ID: ")).unwrap();
     assert_eq!(quorate(&world, &["scan", "--accept", id.trim_matches('\'')]).0, Some(0));

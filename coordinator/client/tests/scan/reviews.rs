@@ -93,7 +93,7 @@ fn a_finding_that_the_change_itself_accepts_is_printed_in_full() {
     accept(&world, &scan_changes(&world, &[]).1);
     for format in ["--format=human", "--format=markdown"] {
         let (code, report, notes) = scan_changes(&world, &[format]);
-        let is_complete = ["PASS", "Newly accepted", ".quorate-accepted", INJECTED].iter().all(|part| report.contains(part));
+        let is_complete = ["WARN", "Newly accepted", ".quorate-accepted", INJECTED].iter().all(|part| report.contains(part));
         assert!(code == Some(0) && is_complete && !report.contains("FAIL"), "{report}{notes}");
     }
     let (code, screen, notes) = scan(&world, &[]);

@@ -80,7 +80,7 @@ impl Scanned<'_> {
         let has_warning = self.assessment.signals.iter().any(|signal| signal.strength == SignalStrength::Warning);
         match self.status {
             Decision::Fail | Decision::Hold | Decision::Error => Some(self.status.label()),
-            Decision::Pass if self.assessment.newly_accepted_in.is_some() => Some("PASS"),
+            Decision::Pass if self.assessment.newly_accepted_in.is_some() => Some("WARN"),
             Decision::Pass if self.row.is_accepted && !self.assessment.explanation.is_empty() => Some("WARN"),
             Decision::Pass if has_warning || self.row.outcome == Outcome::NotEnoughEvidence => Some("WARN"),
             Decision::Pass | Decision::Skipped => None,
