@@ -322,6 +322,8 @@ fn an_advisory_goes_first_and_a_scan_without_the_advisories_does_not_pass() {
     setup.attest_all();
     let said = Declaration::Advisory(advisory(person().signer_id(), "A-1", setup.artifact(&setup.pins[1]).digest));
     setup.network.declare(said.sign(&person()).expect("signed").bytes());
+    // An ID accepts only a record of OSV.
+    setup.world.write("project/.quorate-accepted", "A-1\n");
     let report = setup.report(&[]);
     assert_eq!((&report["exit"], &report["totals"]), (&json!(1), &json!({ "compromised": 1, "unverified": 2 })));
 
@@ -500,6 +502,8 @@ fn the_hold_for_a_build_that_no_longer_works_outlasts_an_outage() {
         let (code, screen, notes) = setup.scan(options);
         assert!(code == Some(3) && screen.contains("cannot be rebuilt"), "{options:?}: {screen}{notes}");
     }
+    let (_, screen, _) = setup.scan(&[]);
+    assert!(screen.contains(&format!("quorate verify --explain {}", artifact.digest)), "{screen}");
 }
 
 #[test]

@@ -65,6 +65,9 @@ pub(crate) async fn for_scan(
     if !options.accept.is_empty() {
         Accepted::read(None)?.add(&options.accept)?;
         say!("Accepted in {}. Commit that file: scans in this directory obey it.", accepted::FILE);
+        if options.accept.iter().any(accepted::Acceptance::is_record) {
+            say!("note: an ID accepts only a malware record of OSV. A signed advisory with that ID still fails the release.");
+        }
         return Ok(Start::Accepted);
     }
     let mut audit = options.audit.clone();

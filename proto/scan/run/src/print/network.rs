@@ -6,6 +6,7 @@ use quorate_proto::Purl;
 use quorate_report::text::count;
 use quorate_report::{AnsweredBy, Assessment, AttestationKind, NetworkSource, Prose, Reason, Signal, SignalStrength, sentence_of};
 use quorate_tally::Disposition;
+use quorate_tally::conclusion::Conclusion;
 
 use crate::collect::findings::CheckedFile;
 use crate::collect::network::Network;
@@ -21,8 +22,11 @@ pub(super) fn describe(assessment: &mut Assessment, decided: &Decided<'_>, netwo
     let weakest = kinds.into_iter().flatten().max().filter(|_| assessment.evidence.is_some());
     assessment.answered_by = weakest.map(|kind| AnsweredBy::new(source, kind));
 
-    let has_finding = |file: &CheckedFile| file.conclusion.disposition != Disposition::Met || file.conclusion.details.departure.is_some();
-    let is_by_rebuilders = |file: &&CheckedFile| has_finding(file) && kind_of(file) == Some(AttestationKind::Rebuild);
+    // The operators' verdict counts even if this machine has compared the file too.
+    let has_finding = |theirs: &Conclusion| theirs.disposition != Disposition::Met || theirs.details.departure.is_some();
+    let is_by_rebuilders = |file: &&CheckedFile| {
+        network.conclusions(package).iter().any(|theirs| theirs.artifact.digest == file.digest() && has_finding(theirs))
+    };
     if let Some(file) = files.iter().find(is_by_rebuilders).filter(|_| source == NetworkSource::Network && !assessment.advice.is_empty()) {
         assessment
             .advice

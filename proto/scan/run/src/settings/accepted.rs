@@ -64,6 +64,11 @@ impl Acceptance {
         Self { package: visible(id), digest: None, is_suspect: true }
     }
 
+    /// Returns whether this line names an OSV record instead of a package.
+    pub(crate) const fn is_record(&self) -> bool {
+        self.digest.is_none()
+    }
+
     /// Returns whether this line lets a package pass even if it is `suspect`.
     pub(crate) const fn is_suspect(&self) -> bool {
         self.is_suspect
