@@ -51,9 +51,9 @@ def check_node(company: Company, project: Path) -> None:
         return re.search(pattern, (company.root / "node.log").read_text()) is not None
 
     for package in PUBLIC:
-        for line in (f"result signed.*{package.name}@{HONEST}", f"accuses a release.*{package.name}@{HIJACKED}"):
+        for line in (f"result signed.*{package.name}@{HONEST}", f"flags a release.*{package.name}@{HIJACKED}"):
             wait_for(f"`{line}` in the node's log", partial(has_logged, line))
-    assert not has_logged(f"accuses a release.*@{HONEST}")
+    assert not has_logged(f"flags a release.*@{HONEST}")
     company.run(f"curl --fail-with-body -sS http://{MONITORING}/readyz")
     # The network's owner may not know that a name is private.
     private = f"pkg:pypi/corpbilling@{HONEST}"

@@ -240,7 +240,7 @@ impl Work {
             Some(Step::Sign(reveals)) => self.append(finding, reveals, certificate, now).await?,
         };
         if let (Ok(_), Some(headline)) = (&appended, accusation) {
-            tracing::warn!(package = %artifact.slot.package, artifact = %artifact.slot.file, headline, "this node accuses a release");
+            tracing::warn!(package = %artifact.slot.package, artifact = %artifact.slot.file, headline, "this node flags a release");
         }
         match appended {
             Ok(Appended::Commitment(item)) => {

@@ -94,11 +94,11 @@ pub fn serve(desk: Desk, paths: &Paths) -> io::Result<Listening> {
             match listener.accept().await {
                 Ok((stream, _)) => {
                     if let Err(error) = answer(&desk, stream).await {
-                        tracing::debug!(%error, "a question about drills was not answered");
+                        tracing::debug!(%error, "a question about canary tests was not answered");
                     }
                 }
                 Err(error) => {
-                    tracing::warn!(%error, "the socket for drills accepts no connection; trying again");
+                    tracing::warn!(%error, "the socket for canary tests accepts no connection; trying again");
                     tokio::time::sleep(ASKING_MAX).await;
                 }
             }

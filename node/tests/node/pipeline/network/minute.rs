@@ -71,7 +71,7 @@ async fn a_hijack_is_signed_while_a_build_blocks_the_only_place_and_a_doubtful_r
     logged(&machine, "alpha", "result signed").await;
     logged(&machine, "alpha", "is_urgent=true").await;
     let (log, feed) = (read(&machine, "alpha.log"), machine.run("quorate-node", "feed --dir alpha/data").await.out);
-    assert_eq!([log.matches("build begins").count(), log.matches("this node accuses a release").count()], [1, 1], "{log}");
+    assert_eq!([log.matches("build begins").count(), log.matches("this node flags a release").count()], [1, 1], "{log}");
     let headline = "1.1 has no commit; the release before it had one. New since 1.0: demo/ex";
     assert!(feed.lines().count() == 1 && feed.contains(&format!("warning: {headline}")) && log.contains(headline), "{feed}{log}");
     assert!(!feed.contains('\u{202e}') && !log.contains('\u{202e}'));
