@@ -8,6 +8,7 @@ use std::io::Write as _;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, ensure};
+use quorate_manual::wrap;
 use quorate_projects::settings::{Company, FILE, ProjectState};
 use quorate_report::text::visible;
 
@@ -71,17 +72,20 @@ pub(crate) fn run(args: &Args) -> anyhow::Result<Answer> {
         writeln!(screen, "\nWrote {}:\n", path.display())?;
         text.lines().try_for_each(|line| writeln!(screen, "{}", format!("    {line}").trim_end()))?;
     }
-    writeln!(screen, "\nNext steps:\n  - If you have private packages or a registry proxy, list them in {FILE}.")?;
+    let mut steps = vec![format!("If you have private packages or a registry proxy, list them in {FILE}.")];
     if has_assumed_port {
-        writeln!(screen, "  - If your git host does not serve HTTPS on port 443, add its port in the new files.")?;
+        steps.push("If your git host does not serve HTTPS on port 443, add its port in the new files.".into());
     }
-    writeln!(screen, "  - Run `quorate scan`, and commit the new files.")?;
-    match workflow {
-        Some(path) if path.starts_with(".gitlab") => {
-            writeln!(screen, "  - Add `- local: {}` under `include:` in {GITLAB_FILE}.", path.display())?;
-        }
-        Some(_) => writeln!(screen, "  - Make the job a required check of your default branch.")?,
-        None => writeln!(screen, "  - No workflow was written. To get one, run `quorate init --ci github` or `--ci gitlab`.")?,
+    steps.push("Run `quorate scan`, and commit the new files.".into());
+    steps.push(match workflow {
+        Some(path) if path.starts_with(".gitlab") => format!("Add `- local: {}` under `include:` in {GITLAB_FILE}.", path.display()),
+        Some(_) => "Make the job a required check of your default branch.".into(),
+        None => "No workflow was written. To get one, run `quorate init --ci github` or `--ci gitlab`.".into(),
+    });
+    writeln!(screen, "\nNext steps:")?;
+    for (number, step) in (1..).zip(steps) {
+        // Only the steps are wrapped, because the files above must appear as they were written.
+        writeln!(screen, "{}", wrap::for_stdout(&format!("  {number}. {step}")))?;
     }
     Ok(Answer { stdout: screen, notes: Vec::new(), exit: Exit::Met })
 }
