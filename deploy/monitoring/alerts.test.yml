@@ -237,7 +237,7 @@ tests:
           - exp_labels: { severity: critical, instance: "node:7880", outcome: "unconfirmed" }
             exp_annotations:
               summary: "The node at node:7880 cannot have a finding built again"
-              description: "It may be an accusation, which is not signed until then. `quorate-node queue` names it. Connect more workers."
+              description: "The finding may flag a release, and is not signed until then. `quorate-node queue` names it. Connect more workers."
       - { alertname: QuorateQueueDatabaseFails, eval_time: 14m, exp_alerts: [] }
       - alertname: QuorateQueueDatabaseFails
         eval_time: 16m

@@ -133,7 +133,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "The node at {{ $labels.instance }} cannot have a finding built again"
-          description: "It may be an accusation, which is not signed until then. `quorate-node queue` names it. Connect more workers."
+          description: "The finding may flag a release, and is not signed until then. `quorate-node queue` names it. Connect more workers."
 
       - alert: QuorateQueueDatabaseFails
         expr: increase(quorate_node_queue_errors_total[5m]) > 0
