@@ -141,9 +141,14 @@ impl Network {
         self.releases.get(package).map_or(&[], |known| &known.conclusions)
     }
 
+    /// Returns the verdicts from rebuilds on the release's files that have this digest.
+    pub(crate) fn rebuild_verdicts(&self, package: &Purl, digest: Digest) -> impl Iterator<Item = &Conclusion> {
+        self.conclusions(package).iter().filter(move |file| file.artifact.digest == digest)
+    }
+
     /// Returns whether a file has a verdict from rebuilds.
     pub(crate) fn has_rebuild_verdict(&self, package: &Purl, digest: Digest) -> bool {
-        self.conclusions(package).iter().any(|file| file.artifact.digest == digest)
+        self.rebuild_verdicts(package, digest).next().is_some()
     }
 
     /// Returns what an operator's rebuild has found in a flagged file.

@@ -24,9 +24,7 @@ pub(super) fn describe(assessment: &mut Assessment, decided: &Decided<'_>, netwo
 
     // The operators' verdict counts even if this machine has compared the file too.
     let has_finding = |theirs: &Conclusion| theirs.disposition != Disposition::Met || theirs.details.departure.is_some();
-    let is_by_rebuilders = |file: &&CheckedFile| {
-        network.conclusions(package).iter().any(|theirs| theirs.artifact.digest == file.digest() && has_finding(theirs))
-    };
+    let is_by_rebuilders = |file: &&CheckedFile| network.rebuild_verdicts(package, file.digest()).any(has_finding);
     if let Some(file) = files.iter().find(is_by_rebuilders).filter(|_| source == NetworkSource::Network && !assessment.advice.is_empty()) {
         assessment
             .advice
