@@ -22,6 +22,7 @@ pub(super) struct Polls {
     next: Timestamp,
     /// The end of the machine's last pause.
     wake: Timestamp,
+    /// The failures since the last answer, without requested pauses.
     failures: u32,
     /// The last window that was processed to its end.
     window: Window,
@@ -124,7 +125,10 @@ impl Machine {
     }
 
     fn feed_failed(&mut self, problem: Problem, now: Timestamp) -> Vec<Effect> {
-        self.polls.failures = self.polls.failures.saturating_add(1);
+        // A requested pause has its own end. It is no failure of this feed, because any request to the same host can have caused it.
+        if problem.not_before.is_none() {
+            self.polls.failures = self.polls.failures.saturating_add(1);
+        }
         self.poll_after(backoff::rest(self.settings.poll_every, self.polls.failures), now);
         self.polls.next = self.polls.next.max(problem.not_before.unwrap_or(now));
         let report = self.note_feed(Some(problem));

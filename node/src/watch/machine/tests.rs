@@ -167,6 +167,24 @@ fn a_problem_is_reported_once_and_pauses_grow_until_it_is_over() {
 }
 
 #[test]
+fn a_requested_pause_is_observed_and_does_not_lengthen_later_waits() {
+    let mut machine = machine(Feed::Serial, &[], Backlog::None);
+    let mut wait_after = |not_before: Option<Timestamp>| {
+        machine.handle(Event::Wake, at(0));
+        let effects = machine.handle(Event::Polled(Err(Problem { not_before, ..Problem::new(Kind::Passing, "refused") })), at(0));
+        rest(&end(&mut machine, effects, at(0)))
+    };
+    for _ in 0..9 {
+        let wait = wait_after(Some(at(1)));
+        assert!((270..=331).contains(&wait), "a short pause leaves the usual interval, not {wait} seconds");
+    }
+    assert_eq!(wait_after(Some(at(5000))), 5000);
+    assert!((270..=331).contains(&wait_after(None)), "this is the first failure");
+    assert!((540..=661).contains(&wait_after(None)));
+    assert!((540..=661).contains(&wait_after(Some(at(1)))), "a pause does not show that the feed works again");
+}
+
+#[test]
 fn a_registry_gets_the_pause_it_asks_for_and_changes_are_postponed() {
     let mut machine = machine(Feed::Serial, &[], Backlog::None);
     machine.handle(Event::Wake, at(0));
