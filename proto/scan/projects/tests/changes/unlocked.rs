@@ -46,6 +46,7 @@ fn only_the_settings_that_choose_sources_patches_or_hooks_count() {
         ("pyproject.toml", "", "[[tool.uv.index]]\nurl = 'https://registry.example/'", true),
         ("pyproject.toml", "[build-system]\nrequires = ['ours>=1']", "[build-system]\nrequires = ['Ours>=2', 'flit_core<4']", false),
         ("pyproject.toml", "", "[build-system]\nrequires = ['hatchling', 'other']", true),
+        ("pyproject.toml", "", "[build-system]\nrequires = 'other'", true),
         ("pyproject.toml", "", "[build-system]\nrequires = ['hatchling @ https://files.example/a.whl']", true),
         ("pip.conf", "[global]\nfind-links =\n  a", "[global]\nfind-links =\n  b", true),
         ("uv.toml", "", "not TOML", true),
