@@ -2,8 +2,8 @@
 //!
 //! `coordinator.example.toml` documents every key with its default. A test reads it with this code.
 
-pub(crate) mod comparisons;
 pub(crate) mod log_key;
+pub(crate) mod log_settings;
 
 use std::fs;
 use std::io;
@@ -26,6 +26,7 @@ use crate::store::refuse_shared;
 pub use crate::store::shared::{BucketSection, SharedSection};
 use crate::store::state::State;
 use crate::verdicts::filter::Filter;
+use log_settings::LogSettings;
 
 /// Key files. Version 1 is the seed in hex and has no marker; a later one has to begin with a line such as `quorate-key/2`.
 const KEY: Format = Format { name: "quorate-key", version: 1 };
@@ -65,7 +66,7 @@ pub struct Config {
 
 /// The section `[log]`.
 #[derive(Clone, Debug, Deserialize)]
-#[serde(from = "comparisons::LogSection")]
+#[serde(from = "log_settings::LogSection")]
 pub struct LogConfig {
     /// The origin line and key name. It must not change once the log has an entry.
     pub origin: String,
@@ -293,9 +294,10 @@ impl Config {
         Ok(config)
     }
 
-    /// When checkpoints are published.
-    pub(crate) fn publication(&self) -> Publication {
-        if self.witnesses.is_some() { Publication::Witnessed } else { Publication::AtOnce }
+    /// Returns the data directory, for a process that writes the log.
+    pub(crate) fn log_paths(&self, settings: LogSettings) -> Paths {
+        let publication = if self.witnesses.is_some() { Publication::Witnessed } else { Publication::AtOnce };
+        Paths::new(&self.data_dir).publishing(publication).storing(settings.bundle_form)
     }
 
     /// What is kept beside the log.

@@ -21,8 +21,8 @@ use tokio::task::{JoinHandle, JoinSet};
 
 use self::server::{Ready, Server};
 use crate::alerts::receivers::{AlertSources, Receivers};
-use crate::config::comparisons::ComparisonsSetting;
 use crate::config::log_key::key_of;
+use crate::config::log_settings::LogSettings;
 use crate::config::{Config, MeshSection, SharedSection, load_key, make_key};
 use crate::ingest::door::Door;
 use crate::ingest::inbox::Inbox;
@@ -106,7 +106,7 @@ type Go = oneshot::Sender<()>;
 impl Core {
     /// Opens the store, and starts the writer and the tally. Blocks, and needs a tokio runtime around it.
     pub fn start(parts: Parts) -> anyhow::Result<Self> {
-        let (core, go) = Self::open(parts, None, false, ComparisonsSetting::default())?;
+        let (core, go) = Self::open(parts, None, false, LogSettings::default())?;
         begin_writing(&core.app, go);
         Ok(core)
     }
@@ -115,16 +115,16 @@ impl Core {
     pub fn start_shared(parts: Parts, section: &SharedSection) -> anyhow::Result<Self> {
         let shared = Shared::open(section)?;
         shared.state().get_or_put(POLICY, parts.policy.bytes.clone())?;
-        let (core, go) = Self::open(parts, Some(shared), false, ComparisonsSetting::default())?;
+        let (core, go) = Self::open(parts, Some(shared), false, LogSettings::default())?;
         begin_writing(&core.app, go);
         Ok(core)
     }
 
     /// The same, but the writer waits for [`Go`]. So does a new policy, if peers or mirrors (`may_be_old`) or
     /// witnesses may have seen more of the log.
-    fn open(parts: Parts, shared: Option<Arc<Shared>>, may_be_old: bool, comparisons: ComparisonsSetting) -> anyhow::Result<(Self, Go)> {
+    fn open(parts: Parts, shared: Option<Arc<Shared>>, may_be_old: bool, settings: LogSettings) -> anyhow::Result<(Self, Go)> {
         let key = parts.key()?;
-        let paths = parts.paths();
+        let paths = parts.paths().storing(settings.bundle_form);
         let vkey = key.signer.verifier().to_string();
         let PolicyText { bytes: policy_bytes, policy } = parts.policy;
         let policy = Arc::new(policy);
@@ -139,7 +139,7 @@ impl Core {
         if !writer.store().paths().vkey().exists() {
             write_new(&writer.store().paths().vkey(), &format!("{vkey}\n"), 0o644).context("writing the log's verifier key")?;
         }
-        let door = Arc::new(Door::new(policy.enrolled().clone()).with_comparisons(comparisons.decide(writer.store())?));
+        let door = Arc::new(Door::new(policy.enrolled().clone()).with_comparisons(settings.logs_comparisons(writer.store())?));
         let untallied = Arc::new(Untallied::default());
         // A front end does this when it takes over.
         if shared.is_none() {
@@ -251,18 +251,18 @@ pub async fn run(config: Config) -> anyhow::Result<Ended> {
 
 /// As [`run`], with a choice of when it begins to sign.
 pub async fn run_with(config: Config, first: FirstSignature) -> anyhow::Result<Ended> {
-    run_with_settings(config, first, ComparisonsSetting::default()).await
+    run_with_settings(config, first, LogSettings::default()).await
 }
 
 /// As [`run_with`], with a configuration file. This also applies the keys that [`Config`] has no field for.
 pub async fn run_file(path: &Path, first: FirstSignature) -> anyhow::Result<Ended> {
     let loading = || format!("loading configuration `{}`", path.display());
     let config = Config::load(path).with_context(loading)?;
-    let comparisons = ComparisonsSetting::load(path).with_context(loading)?;
-    run_with_settings(config, first, comparisons).await
+    let settings = LogSettings::load(path).with_context(loading)?;
+    run_with_settings(config, first, settings).await
 }
 
-async fn run_with_settings(config: Config, first: FirstSignature, comparisons: ComparisonsSetting) -> anyhow::Result<Ended> {
+async fn run_with_settings(config: Config, first: FirstSignature, settings: LogSettings) -> anyhow::Result<Ended> {
     let _traces = quorate_traces::start("quorate-coordinator");
     // Before the policy is read, so that no later request is lost. Usually there is none.
     let _ = std::fs::remove_file(Paths::new(&config.data_dir).reload());
@@ -271,14 +271,14 @@ async fn run_with_settings(config: Config, first: FirstSignature, comparisons: C
         InForce::new(&config.policy, shared.as_ref().map_or_else(|| State::Files(config.data_dir.clone()), |shared| shared.state()));
     let loading = format!("loading policy `{}`", in_force.place().display());
     let policy = in_force.read().context(loading.clone())?;
-    let (config, policy) = after_restore(config, in_force.clone(), policy).await?;
+    let (config, policy) = after_restore(config, settings, in_force.clone(), policy).await?;
     in_force.note_other_file(&policy);
     if let Err(error) = crate::store::state::watch_list::refuse_newer(&in_force.state) {
         tracing::error!("the watch list cannot be changed: {error:#}");
     }
     let Some(anybody) = PolicyText::with_anybody(&policy) else {
         let parts = parts_of(&config, PolicyText::parse(policy).context(loading)?)?;
-        return serve(config, first, comparisons, parts, shared, in_force, None).await;
+        return serve(config, first, settings, parts, shared, in_force, None).await;
     };
     // Checked before anybody joins, because a join uses up its invitation.
     let vkey = parts_of(&config, anybody)?.key()?.signer.verifier().to_string();
@@ -289,14 +289,14 @@ async fn run_with_settings(config: Config, first: FirstSignature, comparisons: C
     };
     // Nobody can have seen more of a new log. But a log may have been restored into the data folder in the meantime.
     let first = if Paths::new(&config.data_dir).has_log() { first } else { FirstSignature::Alone };
-    let (config, policy) = after_restore(config, in_force.clone(), policy.bytes).await?;
+    let (config, policy) = after_restore(config, settings, in_force.clone(), policy.bytes).await?;
     let parts = parts_of(&config, PolicyText::parse(policy).context(loading)?)?;
-    serve(config, first, comparisons, parts, shared, in_force, Some(server)).await
+    serve(config, first, settings, parts, shared, in_force, Some(server)).await
 }
 
 /// Returns the configuration and the policy to run with, which is the log's last one if `held` comes from a backup.
-async fn after_restore(config: Config, in_force: InForce, held: Vec<u8>) -> anyhow::Result<(Config, Vec<u8>)> {
-    let restored = move || restored::policy(&config, &in_force, held).map(|policy| (config, policy));
+async fn after_restore(config: Config, settings: LogSettings, in_force: InForce, held: Vec<u8>) -> anyhow::Result<(Config, Vec<u8>)> {
+    let restored = move || restored::policy(&config, settings, &in_force, held).map(|policy| (config, policy));
     tokio::task::spawn_blocking(restored).await?.context("opening the store")
 }
 
@@ -304,7 +304,7 @@ async fn after_restore(config: Config, in_force: InForce, held: Vec<u8>) -> anyh
 async fn serve(
     config: Config,
     first: FirstSignature,
-    comparisons: ComparisonsSetting,
+    settings: LogSettings,
     parts: Parts,
     shared: Option<Arc<Shared>>,
     in_force: InForce,
@@ -316,7 +316,7 @@ async fn serve(
     let (log_key, witnesses) = (SecretKey::from_seed(&parts.log_key.seed()), parts.witnesses.clone());
     let has_peers = config.mesh.as_ref().is_some_and(|mesh| must_have_peers(mesh, &paths) || paths.peers().exists());
     let may_be_old = first == FirstSignature::Confirmed && (has_peers || !config.log.mirrors.is_empty());
-    let (core, go) = tokio::task::spawn_blocking(move || Core::open(parts, shared, may_be_old, comparisons)).await??;
+    let (core, go) = tokio::task::spawn_blocking(move || Core::open(parts, shared, may_be_old, settings)).await??;
     let backup = tokio::task::block_in_place(|| crate::backup::start(&config, core.app.store())).context("watching the backup")?;
     // Before the writer begins: a new receiver gets every verdict from now on.
     let receivers = start_receivers(&config, &core.app)?;

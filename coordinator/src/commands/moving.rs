@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use anyhow::{Context as _, ensure};
 
 use super::config_file::{CONFIG, load};
-use crate::store::files::Paths;
+use crate::config::log_settings::LogSettings;
 use crate::store::shared::{Shared, moving};
 
 /// The options of `move`.
@@ -34,7 +34,8 @@ pub fn run(Arguments { to, config: path }: &Arguments) -> anyhow::Result<()> {
     let (folder, user) = (config.data_dir.display(), rustix::process::geteuid().as_raw());
     let is_own = config.data_dir.metadata().ok().is_none_or(|held| held.uid() == user);
     ensure!(is_own, "another user owns `{folder}`, and could not use what this one writes: run the command as that user");
-    let (paths, shared) = (Paths::new(&config.data_dir).publishing(config.publication()), Shared::open(section)?);
+    let paths = config.log_paths(LogSettings::load(path)?);
+    let shared = Shared::open(section)?;
     let (head, next) = match to {
         Place::Shared => {
             (moving::to_shared(&paths, config.log_key()?, &config.policy, &shared)?, "the shared store: start the front ends".to_owned())

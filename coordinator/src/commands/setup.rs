@@ -29,6 +29,11 @@ version = 6
 threshold = \"majority\"
 ";
 
+const COMPRESSION: &str = "\
+# Saves disk space. Remove this key if a plain web server should publish the log's directory.
+compress = true
+";
+
 /// The options of `setup`.
 #[derive(Debug, clap::Args)]
 pub struct Arguments {
@@ -100,13 +105,15 @@ fn make(path: &Path, arguments: &Arguments) -> anyhow::Result<()> {
     fs::create_dir_all(folder).and_then(|()| fs::create_dir_all(&data)).context("creating the directories")?;
     let host = address.split('/').nth(2).unwrap_or_default();
     let origin = log_in(&data, arguments.origin.as_deref(), &format!("{host}/log"))?;
+    // A web server may already publish an existing log.
+    let compression = if Paths::new(&data).has_log() { "" } else { COMPRESSION };
     let policy = data.join("policy.toml");
     if !policy.exists() {
         write_new(&policy, &format!("{POLICY}\n{}", GateRules::NEW_SECTION), 0o644).context("writing the policy")?;
     }
     let text = format!(
         "# Written by `quorate-coordinator setup`. `coordinator.example.toml` explains every key. Restart after a change.\n\
-         data_dir = {}\nlisten = \"{}\"\naddress = {}\npolicy = {}\n\n[log]\norigin = {}\nkey_file = {}\n\n\
+         data_dir = {}\nlisten = \"{}\"\naddress = {}\npolicy = {}\n\n[log]\norigin = {}\nkey_file = {}\n{compression}\n\
          [mesh]\nlisten = [\"/ip4/{ip}/udp/{port}/quic-v1\", \"/ip4/{ip}/tcp/{port}\"]\n{tls}",
         quoted(&data.to_string_lossy()),
         arguments.listen,

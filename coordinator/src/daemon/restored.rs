@@ -14,15 +14,15 @@ use quorate_proto::Digest;
 use crate::backup::access::Access;
 use crate::backup::leftovers;
 use crate::config::Config;
-use crate::store::files::Paths;
+use crate::config::log_settings::LogSettings;
 use crate::store::shared::Shared;
 use crate::store::state::{InForce, LOGS_COMPARISONS};
 use crate::store::{PolicyText, Writer};
 
 /// Returns the policy to run with. `held` is the one in force. Blocks.
-pub(super) fn policy(config: &Config, in_force: &InForce, held: Vec<u8>) -> anyhow::Result<Vec<u8>> {
+pub(super) fn policy(config: &Config, settings: LogSettings, in_force: &InForce, held: Vec<u8>) -> anyhow::Result<Vec<u8>> {
     let is_first = PolicyText::with_anybody(&held).is_some();
-    let paths = Paths::new(&config.data_dir).publishing(config.publication());
+    let paths = config.log_paths(settings);
     if let Some(section) = &config.shared {
         let shared = is_first.then(|| Shared::open(section)).transpose()?;
         let Some(shared) = shared else { return Ok(held) };

@@ -4,10 +4,11 @@
 //! [`folder`] itself. Each batch has two durable writes: the stage file, and the swap. Files and rows are made durable later, when
 //! the store *settles*. Until then [`recover`] can derive them from the stage files.
 
-pub(super) mod compressed;
+mod compressed;
 mod folder;
 pub(super) mod index;
 pub(super) mod inspect;
+pub(super) mod log_files;
 mod publisher;
 mod recover;
 

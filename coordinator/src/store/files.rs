@@ -18,6 +18,17 @@ use quorate_durable::{Access, Draft, Flush, found, parent, sync_dir};
 pub struct Paths {
     root: PathBuf,
     publication: Publication,
+    bundle_form: BundleForm,
+}
+
+/// The form in which full entry bundles are written. Both forms can always be read.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum BundleForm {
+    /// The files of C2SP, which any web server can publish.
+    #[default]
+    Plain,
+    /// Gzip files, whose names end in `.gz`.
+    Compressed,
 }
 
 /// The moment when a checkpoint is published.
@@ -107,13 +118,22 @@ struct Spare {
 impl Paths {
     /// The names under `root`.
     pub fn new(root: impl Into<PathBuf>) -> Self {
-        Self { root: root.into(), publication: Publication::AtOnce }
+        Self { root: root.into(), publication: Publication::AtOnce, bundle_form: BundleForm::Plain }
     }
 
     /// The same names, with another moment of publication.
     #[must_use]
     pub fn publishing(self, publication: Publication) -> Self {
         Self { publication, ..self }
+    }
+
+    /// Returns the same names, with another form of new entry bundles.
+    pub(crate) fn storing(self, bundle_form: BundleForm) -> Self {
+        Self { bundle_form, ..self }
+    }
+
+    pub(crate) fn bundle_form(&self) -> BundleForm {
+        self.bundle_form
     }
 
     /// The moment when a checkpoint is published.

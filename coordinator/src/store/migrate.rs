@@ -26,7 +26,7 @@ const STEPS: [Step; DATA.version as usize] = [
     |_| Ok(()),
     // The log may have comparisons, which an older release cannot read. The index has a new version for the rows of the coverage figures.
     |_| Ok(()),
-    // New full entry bundles are compressed. The earlier ones are read as they are.
+    // Full entry bundles may be compressed. Plain ones are read as they are.
     |_| Ok(()),
 ];
 

@@ -5,7 +5,7 @@
 use std::fs::{self, File};
 use std::sync::Arc;
 
-use super::embedded::{Embedded, refuse_shared};
+use super::embedded::{Embedded, log_files, refuse_shared};
 use super::files::{Disk, Paths};
 use super::index::{Index, Rung};
 use super::log::LogKey;
@@ -40,7 +40,9 @@ impl Writer {
     /// Locks the data folder, brings it to this release's version, and recovers it from whatever state a crash left.
     pub fn open(paths: Paths, key: LogKey) -> Result<(Self, Rung), StoreError> {
         refuse_shared(&paths)?;
-        Self::open_folder(paths, key)
+        let (writer, rung) = Self::open_folder(paths, key)?;
+        log_files::restore_plain_bundles(&writer.store.disk, &writer.store.paths, writer.log.size());
+        Ok((writer, rung))
     }
 
     /// Opens the embedded store, even if the folder says that its log is in a shared store.

@@ -8,6 +8,7 @@ mod comparisons;
 mod declarations;
 mod drills;
 mod example;
+mod file_server;
 mod fixture;
 mod floods;
 mod folder;

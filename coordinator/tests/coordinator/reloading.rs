@@ -21,7 +21,7 @@ use crate::declarations::declare;
 use crate::fixture::{Network, Node, artifact, identical};
 use crate::harness::{PATIENCE, Place, Running, client};
 use crate::joining::{invite, join, request};
-use crate::shared::{command, front_end, sequences, text, until};
+use crate::shared::{command, config_of, front_end, sequences, text, until};
 
 /// A policy without operators, as `setup` writes it.
 const EMPTY: &str = "version = 6\nthreshold = \"majority\"\n";
@@ -161,6 +161,8 @@ async fn an_advisory_logs_only_the_verdict_that_it_changes_also_after_a_restart_
     let mut network = Network::new(1);
     let mut policy = network.policy(1);
     let place = Place::new(&policy);
+    let plain = fs::read_to_string(config_of(&place)).unwrap();
+    fs::write(config_of(&place), plain.replace("[log]\n", "[log]\ncompress = true\n")).unwrap();
     let mut running = place.start().await;
     let files: Vec<_> = (0..300).map(|number| artifact(&format!("p{number}"), "1", "")).collect();
     running.submit(&files.iter().map(|file| network.nodes[0].sign(file, identical(file))).collect::<Vec<_>>()).await.unwrap();

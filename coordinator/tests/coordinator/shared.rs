@@ -195,7 +195,7 @@ async fn a_log_moves_there_and_back_to_the_byte_and_never_runs_in_both() {
     let mut network = Network::new(2);
     let place = Place::new(&network.policy(1));
     let alone = fs::read_to_string(config_of(&place)).unwrap().replace("[mesh]\nlisten = [\"/ip4/127.0.0.1/tcp/0\"]\n", "");
-    let configure = |more: &str| fs::write(config_of(&place), format!("{alone}{more}")).unwrap();
+    let configure = |more: &str| fs::write(config_of(&place), format!("{alone}compress = true\n{more}")).unwrap();
     let files = |folder: &Path| {
         let mut files = BTreeMap::new();
         log_files(folder, folder, &mut files);
@@ -251,6 +251,7 @@ async fn a_log_moves_there_and_back_to_the_byte_and_never_runs_in_both() {
 
     command(&place, "move --to folder").unwrap();
     let (in_folder, in_bucket) = (files(&place.data().join("log")), of_bucket());
+    assert!(place.data().join("log/tile/entries/000.gz").exists());
     assert!(in_folder.len() == 8 && in_folder.iter().all(|(name, bytes)| in_bucket[name] == *bytes), "{:?}", in_folder.keys());
     place.check().unwrap();
     for words in ["run", "move --to folder"] {

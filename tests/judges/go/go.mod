@@ -3,6 +3,7 @@ module quorate.example/judges
 go 1.25.0
 
 require (
+	filippo.io/torchwood v0.6.1
 	github.com/grafana/grafana-foundation-sdk/go v0.0.22
 	github.com/prometheus/client_golang v1.23.2
 	github.com/transparency-dev/formats v0.1.1
@@ -18,5 +19,6 @@ require (
 	github.com/prometheus/common v0.66.1 // indirect
 	go.yaml.in/yaml/v2 v2.4.2 // indirect
 	golang.org/x/crypto v0.52.0 // indirect
+	golang.org/x/sync v0.14.0 // indirect
 	google.golang.org/protobuf v1.36.8 // indirect
 )

@@ -65,7 +65,7 @@ FILES = [
         "coordinator.toml",
         "quorate-coordinator run --config coordinator.toml",
         "Config",
-        """coordinator/src/config.rs coordinator/src/config/comparisons.rs coordinator/src/store/shared.rs proto/tally/src/severity.rs
+        """coordinator/src/config.rs coordinator/src/config/log_settings.rs coordinator/src/store/shared.rs proto/tally/src/severity.rs
         coordinator/src/store/shared/bucket.rs coordinator/src/verdicts/filter.rs proto/support/postgres/src/settings.rs
         proto/tally/src/state.rs""",
         "Restart the coordinator after you change `coordinator.toml`. See the [example](../../coordinator/coordinator.example.toml).",

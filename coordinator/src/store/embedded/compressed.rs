@@ -5,6 +5,7 @@
 use std::fs::File;
 use std::io::{self, BufReader, Read as _, Write as _};
 use std::ops::Range;
+use std::os::unix::fs::FileExt as _;
 
 use flate2::bufread::{DeflateDecoder, GzDecoder};
 use flate2::write::DeflateEncoder;
@@ -24,11 +25,11 @@ const END: [u8; 2] = [3, 0];
 const LEVEL: Compression = Compression::new(3);
 
 /// Returns the name of the compressed file, if `name` is that of a full entry bundle.
-pub(in crate::store) fn name_of(name: &str) -> Option<String> {
+pub(super) fn name_of(name: &str) -> Option<String> {
     name.parse::<BundlePath>().is_ok_and(|path| path.width().is_full()).then(|| format!("{name}.gz"))
 }
 
-pub(in crate::store) fn compress(bundle: &[u8]) -> io::Result<Vec<u8>> {
+pub(super) fn compress(bundle: &[u8]) -> io::Result<Vec<u8>> {
     let mut chunks = Vec::new();
     for chunk in bundle.chunks(CHUNK_BYTES) {
         let mut encoder = DeflateEncoder::new(Vec::new(), LEVEL);
@@ -50,6 +51,13 @@ pub(super) fn read(file: File) -> io::Result<Vec<u8>> {
     let mut bundle = Vec::new();
     GzDecoder::new(BufReader::new(file)).take(BUNDLE_BYTES_MAX as u64 + 1).read_to_end(&mut bundle)?;
     Ok(bundle)
+}
+
+/// Returns the size of the bundle before compression, which the last four bytes of a gzip file state.
+pub(super) fn plain_size(file: &File) -> io::Result<u64> {
+    let mut size = [0; 4];
+    file.read_exact_at(&mut size, file.metadata()?.len().saturating_sub(4))?;
+    Ok(u32::from_le_bytes(size).into())
 }
 
 /// Reads a range of the bundle's bytes. A file that `gzip` has written lists no chunks, and is read from its start.
@@ -86,6 +94,7 @@ mod tests {
             assert!(std::process::Command::new("sh").args(["-c", command]).current_dir(&directory).status().unwrap().success());
             let open = || File::open(&path).unwrap();
             assert_eq!(read(open()).unwrap(), bundle);
+            assert_eq!(plain_size(&open()).unwrap(), bundle.len() as u64);
             for range in [0..1, 58_314..58_316, 58_315..60_000, 116_000..180_000, 287_000..288_000] {
                 assert_eq!(read_range(open(), range.clone()).unwrap(), bundle[range.start as usize..range.end as usize]);
             }

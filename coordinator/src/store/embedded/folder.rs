@@ -37,7 +37,7 @@ impl Folder {
         Self { paths: paths.clone(), log: paths.log(), publisher: Mutex::default() }
     }
 
-    /// Opens the compressed form of a file. Mirrors and earlier releases have written none.
+    /// Opens the compressed form of a file, if it has one.
     fn compressed(&self, name: &str) -> io::Result<Option<File>> {
         compressed::name_of(name).map_or(Ok(None), |name| found(File::open(self.log.join(name))))
     }

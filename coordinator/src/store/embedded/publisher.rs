@@ -9,7 +9,7 @@ use std::path::PathBuf;
 use quorate_tlog::tile::TILE_WIDTH;
 use quorate_tlog::{BundlePath, TilePath};
 
-use super::compressed;
+use super::log_files;
 use crate::store::files::{Disk, Paths, Point};
 use crate::store::objects::BatchFiles;
 use crate::store::stage;
@@ -54,14 +54,7 @@ impl Publisher {
             widest.insert(base, (name, bytes));
         }
         for (base, (name, bytes)) in widest {
-            let mut path = paths.log().join(name);
-            if let Some(name) = compressed::name_of(name) {
-                // An interrupted mirror or an earlier release may have left a plain file.
-                self.unsettled.replaced.push(std::mem::replace(&mut path, paths.log().join(name)));
-                disk.write_atomic(Point::Publish, &path, &compressed::compress(bytes)?)?;
-            } else {
-                disk.write_atomic(Point::Publish, &path, bytes)?;
-            }
+            let path = log_files::write(disk, paths, name, bytes)?;
             self.unsettled.bytes += bytes.len() as u64;
             if name.contains(".p/") {
                 self.partials.entry(base.to_owned()).or_default().push(path.clone());

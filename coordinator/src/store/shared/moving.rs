@@ -19,7 +19,7 @@ use tokio_postgres::binary_copy::BinaryCopyInWriter;
 use tokio_postgres::types::Type;
 
 use super::{CHECKPOINTS, Shared};
-use crate::store::embedded::compressed;
+use crate::store::embedded::log_files;
 use crate::store::files::{Paths, Point, blob_name, rewrite};
 use crate::store::index::Order;
 use crate::store::state::{ACCESS_LIST, FOLDERS, LOGS_COMPARISONS, POLICY, State, WATCH_CHANGES, WATCH_LIST, WEBHOOK_KEY};
@@ -104,8 +104,8 @@ pub(crate) fn to_folder(
     let blobs = shared.bucket.list("blobs")?.into_iter().filter_map(|name| Digest::from_hex(&name).ok()).map(|it| blob_name(&it));
     let notes = CHECKPOINTS.map(|name| shared.bucket.get(name).map(|note| note.map(|_| name.to_owned())));
     let names = files_of(seen.size).chain(blobs).chain(notes.into_iter().collect::<io::Result<Vec<_>>>()?.into_iter().flatten());
-    let write = |name: &str, bytes: &[u8]| match name.strip_prefix("log/").and_then(compressed::name_of) {
-        Some(name) => disk.write_atomic(Point::Publish, &paths.log().join(name), &compressed::compress(bytes)?),
+    let write = |name: &str, bytes: &[u8]| match name.strip_prefix("log/") {
+        Some(name) => log_files::write(&disk, paths, name, bytes).map(drop),
         None => disk.write_atomic(Point::Publish, &paths.root().join(name), bytes),
     };
     shared.bucket.download(names, write).context("copying the log")?;

@@ -1,6 +1,6 @@
-//! The key `log.comparisons`, which says whether comparison attestations are logged.
+//! The keys `log.comparisons` and `log.compress`.
 //!
-//! It is read beside [`Config`](super::Config), because other programs build a [`LogConfig`] from its fields.
+//! They are read beside [`Config`](super::Config), because other programs build a [`LogConfig`] from its fields.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -10,6 +10,7 @@ use serde::Deserialize;
 
 use super::LogConfig;
 use crate::store::Store;
+use crate::store::files::BundleForm;
 use crate::store::state::LOGS_COMPARISONS;
 
 /// The section `[log]` as it is written.
@@ -26,6 +27,10 @@ pub(super) struct LogSection {
     /// Whether source comparisons are logged. Upgrade all monitors first, because a release that predates comparisons reports each one as a
     /// finding. Default: `true`, unless such a release began the log.
     comparisons: Option<bool>,
+    /// Whether new entry bundles are stored as `.gz` files, which a plain web server cannot publish. `setup` sets this for a new log.
+    /// Without it, the next start decompresses all bundles.
+    #[serde(default)]
+    compress: bool,
 }
 
 #[derive(Deserialize)]
@@ -33,9 +38,12 @@ struct File {
     log: LogSection,
 }
 
-/// The value of `log.comparisons`, if the configuration has one.
+/// The settings of the section `[log]` that [`LogConfig`] has no field for.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct ComparisonsSetting(Option<bool>);
+pub(crate) struct LogSettings {
+    comparisons: Option<bool>,
+    pub(crate) bundle_form: BundleForm,
+}
 
 impl From<LogSection> for LogConfig {
     fn from(LogSection { origin, key_file, mirrors, .. }: LogSection) -> Self {
@@ -43,25 +51,26 @@ impl From<LogSection> for LogConfig {
     }
 }
 
-impl ComparisonsSetting {
-    /// Reads the key from a configuration file that [`Config::load`](super::Config::load) has accepted.
+impl LogSettings {
+    /// Reads the keys from a configuration file that [`Config::load`](super::Config::load) has accepted.
     pub(crate) fn load(path: &Path) -> anyhow::Result<Self> {
         let text = fs::read(path).and_then(quorate_lockfile::decode_file)?;
         let file: File = toml::from_str(&text).map_err(|error| quorate_registries::secret::masking(&text, error))?;
-        Ok(Self(file.log.comparisons))
+        let bundle_form = if file.log.compress { BundleForm::Compressed } else { BundleForm::Plain };
+        Ok(Self { comparisons: file.log.comparisons, bundle_form })
     }
 
     /// Decides whether comparisons are logged. Call it before the first entry of a new log is written.
     ///
     /// Earlier monitors report a comparison as a finding. So without the key, comparisons are logged only where no such monitor can be
     /// at work: in a log that began with a release that knows them, or that already has one.
-    pub(crate) fn decide(self, store: &Store) -> anyhow::Result<bool> {
+    pub(crate) fn logs_comparisons(self, store: &Store) -> anyhow::Result<bool> {
         let state = store.state();
         let marking = || format!("reading or writing `{}`", state.place(LOGS_COMPARISONS).display());
         if store.log().published().head.size == 0 {
             state.put(LOGS_COMPARISONS, b"").with_context(marking)?;
         }
-        if let Some(is_on) = self.0 {
+        if let Some(is_on) = self.comparisons {
             return Ok(is_on);
         }
         let is_on = state.get(LOGS_COMPARISONS).with_context(marking)?.is_some() || !store.compared_releases(None, 1)?.is_empty();
