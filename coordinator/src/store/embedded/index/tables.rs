@@ -11,9 +11,9 @@ use crate::store::index::{IndexError, Order, Row, Rows};
 /// Key of the log size up to which rows are here. It stands behind all rows.
 const FOLDED_KEY: &[u8] = b"\xfffolded";
 
-/// Memory for blocks, and for rows that came through the journal. Both are small, because the system caches the files too.
-const CACHE_BYTES: u64 = 4 << 20;
-const MEMTABLE_BYTES: u64 = 2 << 20;
+/// Memory for blocks, and for rows that came through the journal.
+const CACHE_BYTES: u64 = 32 << 20;
+const MEMTABLE_BYTES: u64 = 8 << 20;
 
 /// From this many rows on, a write skips the journal and makes a table. For fewer, compacting the table would cost too much.
 const BULK_ROWS: usize = 16_384;
