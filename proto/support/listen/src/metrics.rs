@@ -8,11 +8,18 @@ use axum::response::{IntoResponse as _, Response};
 const OPEN_METRICS: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
 const CLASSIC: &str = "text/plain; version=0.0.4; charset=utf-8";
 
-/// Answers a request with figures. `open_metrics` is `OpenMetrics` text without the line that ends it.
+/// The name under which Prometheus's own client libraries report the memory of a process.
+const MEMORY: &str = "process_resident_memory_bytes";
+
+/// Answers a request with figures, and with the memory of this process. `open_metrics` is `OpenMetrics` text without its last line.
 ///
 /// Clients get the older text format of Prometheus unless they ask for `OpenMetrics`, or name no format at all: those have
 /// always got `OpenMetrics`.
 pub fn metrics(request: &HeaderMap, mut open_metrics: String) -> Response {
+    if let Some(memory) = memory_stats::memory_stats() {
+        let _ = writeln!(open_metrics, "# HELP {MEMORY} Resident memory of this process.\n# TYPE {MEMORY} gauge");
+        let _ = writeln!(open_metrics, "{MEMORY} {}", memory.physical_mem);
+    }
     let wants_open_metrics = request
         .get(header::ACCEPT)
         .is_none_or(|accepted| accepted.to_str().is_ok_and(|accepted| accepted.contains("application/openmetrics-text")));
@@ -54,6 +61,19 @@ mod tests {
             let answer = metrics(&request, String::new());
             assert_eq!(answer.headers()[header::CONTENT_TYPE], expected, "{accepted:?}");
         }
+    }
+
+    #[tokio::test]
+    async fn the_reported_memory_grows_with_the_memory_that_the_process_uses() {
+        let reported = async || {
+            let body = axum::body::to_bytes(metrics(&HeaderMap::new(), String::new()).into_body(), usize::MAX).await.expect("a body");
+            let text = String::from_utf8_lossy(&body);
+            let value = text.lines().find_map(|line| line.strip_prefix("process_resident_memory_bytes ")?.parse::<usize>().ok());
+            value.expect("the figure")
+        };
+        let before = reported().await;
+        let ballast = std::hint::black_box(vec![1_u8; 64 << 20]);
+        assert!(reported().await > before + ballast.len() / 2);
     }
 
     #[test]
