@@ -1,6 +1,6 @@
 //! The soak run: operators rebuild a steady stream of releases, while processes are killed, disks fill up, clocks jump, the forge is
 //! busy, others join, the log and the database are restored, and the database fails over. Every release must get its right verdict and
-//! keep it, no founding node may miss a release, and memory must stay level.
+//! keep it, no founding node may miss a release, and memory must stay below its ceilings.
 //!
 //! Start it with `tests/run soak`. It mounts small file systems, so it needs root and a mount namespace of its own.
 
@@ -94,7 +94,8 @@ async fn run(args: &Args) -> anyhow::Result<()> {
         fault_count += 1;
         network.supervise(next_fault).await?;
         if fault_count == FIRST_FAULTS.len() {
-            network.measure_memory(&["alpha", COORDINATOR])?;
+            network.measure_memory("alpha", memory::NODE_MIB_MAX)?;
+            network.measure_memory(COORDINATOR, memory::COORDINATOR_MIB_MAX)?;
         }
         if fault_count >= FIRST_FAULTS.len() + REPEATED_FAULTS.len() && publisher.has_met(plan) {
             break;

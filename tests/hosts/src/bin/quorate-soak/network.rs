@@ -366,17 +366,15 @@ impl Network {
         mount("mount", &["-o", &format!("remount,{DISK}")], &disk)
     }
 
-    /// Measures the memory of these programs from now on. They must not end any more.
-    pub(crate) fn measure_memory(&mut self, names: &[&'static str]) -> anyhow::Result<()> {
-        for name in names {
-            let memory = Memory::of(name, self.pid(name)?);
-            self.measured.push(memory);
-        }
+    /// Measures the memory of a program from now on. It must not end any more.
+    pub(crate) fn measure_memory(&mut self, name: &'static str, ceiling_mib: u64) -> anyhow::Result<()> {
+        let memory = Memory::of(name, self.pid(name)?, ceiling_mib);
+        self.measured.push(memory);
         Ok(())
     }
 
-    pub(crate) fn check_memory(&self) -> anyhow::Result<()> {
-        self.measured.iter().try_for_each(Memory::check_level)
+    pub(crate) fn check_memory(&mut self) -> anyhow::Result<()> {
+        self.measured.iter_mut().try_for_each(Memory::check_ceiling)
     }
 
     /// Ends all programs, and removes their files.
