@@ -58,11 +58,13 @@ fn garble(path: &Path) {
 fn a_damaged_copy_decides_nothing_and_is_replaced() {
     let (world, tagged) = released();
     let access = Server::start(&world, |_| Manner::Usual).access();
-    let damages: [fn(&Path); 4] = [
+    let damages: [fn(&Path); 6] = [
         |copy| fs::remove_file(pack(copy)).unwrap(),
         |copy| fs::remove_file(copy.join("HEAD")).unwrap(),
         |copy| garble(&pack(copy)),
         |copy| fs::write(copy.join("refs/tags/v1.2.3"), "garbage").unwrap(),
+        |copy| fs::write(copy.join("packed-refs"), "# pack-refs with: peeled fully-peeled sorted \n0123").unwrap(),
+        |copy| fs::write(copy.join("packed-refs"), "garbage\n").unwrap(),
     ];
     let mut found = world.find_with(&access, |_| ()).unwrap();
     for damage in damages {

@@ -16,8 +16,8 @@ const DAMAGED: &str = "quorate-damaged";
 /// Maximum number of files in a clone's pack directory. Each fetch adds up to four, and git slows down when there are many.
 const PACK_FILES_MAX: usize = 3_000;
 
-/// The prefixes of the messages with which git reports a corrupt repository.
-const REPORTS: [&str; 21] = [
+/// The prefixes of further messages with which git reports a corrupt repository. These need not name a file.
+const REPORTS: [&str; 20] = [
     "error: inflate: ",
     "error: packfile ",
     "error: index file ",
@@ -36,7 +36,6 @@ const REPORTS: [&str; 21] = [
     "fatal: bad config ",
     "fatal: bad numeric config ",
     "fatal: bad shallow line",
-    "fatal: unexpected line in ",
     "fatal: not a git repository",
     "warning: ignoring broken ref ",
 ];
@@ -89,11 +88,18 @@ impl Repository {
 ///
 /// Returns `None` for a repository without a `quorate-packs` file, such as a mirror, so nothing is ever written into a mirror.
 pub(super) fn note<'a>(git_dir: &Path, complaint: &'a str) -> Option<&'a str> {
-    let report = complaint.lines().find(|line| REPORTS.iter().any(|start| line.starts_with(start)))?;
+    let report = complaint.lines().find(|line| blames_file_in(git_dir, line) || REPORTS.iter().any(|start| line.starts_with(start)))?;
     if !git_dir.join(SEAL).exists() {
         return None;
     }
     // A write error can be ignored: the next job hits the same corruption and tries to write the file again.
     let _ = fs::write(git_dir.join(DAMAGED), "");
     Some(report)
+}
+
+/// Returns whether a line is an error about one of the clone's own files, such as a truncated list of refs or a stale lock.
+///
+/// Git would repeat such an error for as long as the clone exists, whatever its wording.
+fn blames_file_in(git_dir: &Path, line: &str) -> bool {
+    (line.starts_with("fatal: ") || line.starts_with("error: ")) && line.contains(&format!("{}/", git_dir.display()))
 }
