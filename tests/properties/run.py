@@ -6,10 +6,13 @@
   changes   If a change to a project passes with --since, the real installer still installs the pinned code.
   evidence  A cache, another directory, a coordinator or a pack never turns a failure into a pass.
 
+With --seed 2, each property fails for the programs of commit 8d6e99f4. Check that again after you change the mutations.
+
 The exit code is 1 if a property is violated, and 2 if a control has failed or an installer is missing. The tests need Linux.
 """
 
 import argparse
+import subprocess
 import sys
 import tempfile
 from pathlib import Path
@@ -24,9 +27,15 @@ import oracle
 from bench import Run, SetupError
 
 PROPERTIES = {"faults": faults.check, "oracle": oracle.check, "changes": changes.check, "evidence": evidence.check}
-# The default is fixed, because a change should not fail for a hole that it did not open.
-# With this seed, each property fails at commit 8d6e99f4. Check that again after a change of the operators, which changes the mutants.
-DEFAULT_SEED = 2
+
+
+def seed_of_commit() -> int:
+    """Derives a seed from the checkout's commit, so that each commit tries new cases and anybody can repeat them."""
+    head = subprocess.run(["git", "rev-parse", "--verify", "HEAD"], cwd=Path(__file__).parent, capture_output=True, text=True, check=False)
+    if head.returncode != 0:
+        print("the default seed comes from the commit, but these files are not in a git checkout: pass --seed N", file=sys.stderr)
+        sys.exit(2)
+    return int(head.stdout[:7], 16)
 
 
 def parse_options() -> argparse.Namespace:
@@ -34,7 +43,7 @@ def parse_options() -> argparse.Namespace:
     add = parser.add_argument
     add("programs", type=Path, metavar="BIN_DIR", help="the directory with quorate, quorate-node and quorate-coordinator")
     add("properties", nargs="*", metavar="PROPERTY", help="the properties to test (default: all)")
-    add("--seed", type=int, default=DEFAULT_SEED, metavar="N", help="chooses the faults and the mutants (default: %(default)s)")
+    add("--seed", type=int, metavar="N", help="chooses the faults and the mutants (default: derived from the commit)")
     add(
         "--long",
         action="store_true",
@@ -48,6 +57,8 @@ def parse_options() -> argparse.Namespace:
         parser.error("--only needs exactly one property")
     if not (options.programs / "quorate").is_file():
         parser.error(f"{options.programs} has no program named quorate")
+    if options.seed is None:
+        options.seed = seed_of_commit()
     return options
 
 
