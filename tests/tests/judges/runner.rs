@@ -1,8 +1,9 @@
-//! The scripts behind `tests/run`: a failure, an empty run and an unlisted skip must not pass.
+//! The scripts behind `tests/run`: a failure, an empty run and an unlisted skip must not pass, and set-up waits for a busy apt.
 
 use std::fs::{self, File};
+use std::io::{BufRead as _, BufReader};
 use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::process::{Command, Stdio};
 
 use crate::bench::{Said, ask};
 
@@ -55,4 +56,35 @@ fn a_run_passes_only_if_tests_ran_to_their_end_and_every_skip_has_a_reason() {
         let said = count_skips(folder.path(), &ran.words);
         assert!(said.accepts == accepts && said.words.contains(words), "{list}: {said:?}");
     }
+}
+
+#[test]
+fn set_up_waits_while_apt_is_locked_and_reports_other_errors_at_once() {
+    let folder = tempfile::tempdir().unwrap();
+    fs::create_dir_all(folder.path().join("lists/partial")).unwrap();
+    // This apt has no sources and its own directories, so it contacts no host and changes nothing on the machine.
+    let directory = folder.path().display();
+    let config = format!("Dir::Etc \"{directory}\"; Dir::Cache \"{directory}\"; Dir::State::lists \"{directory}/lists\";\n");
+    fs::write(folder.path().join("private.conf"), config).unwrap();
+    let apt = |action: &str| {
+        let mut command = Command::new("bash");
+        command.args(["-c", r#". "$0/deploy/setup" && with_apt_lock apt-get "$1""#]).arg(root()).arg(action);
+        command.env("APT_CONFIG", folder.path().join("private.conf"));
+        command
+    };
+    let hold = "import fcntl, sys; lock = open('lists/lock', 'w'); fcntl.lockf(lock, fcntl.LOCK_EX); print(flush=True); sys.stdin.read()";
+    let mut holder = Command::new("python3");
+    let mut holder = holder.args(["-c", hold]).current_dir(&folder).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
+    BufReader::new(holder.stdout.take().unwrap()).lines().next().unwrap().unwrap();
+
+    let mut update = apt("update").stderr(Stdio::piped()).spawn().unwrap();
+    let mut messages = BufReader::new(update.stderr.take().unwrap()).lines();
+    let first = messages.next().unwrap().unwrap();
+    assert!(first.contains("apt is busy") && first.contains("lists/lock"), "{first}");
+    // Waiting closes the holder's input, which ends it.
+    holder.wait().unwrap();
+    assert!(update.wait().unwrap().success());
+
+    let said = ask(&mut apt("no-such-action"));
+    assert!(!said.accepts && said.words.contains("Invalid operation") && !said.words.contains("waiting"), "{said:?}");
 }
