@@ -97,7 +97,7 @@ async fn bundles_are_compressed_only_on_request_and_are_restored_when_the_settin
     log.fill_bundle("compressed").await;
     assert_eq!(log.full_bundles(), ["000", "001.gz"]);
     let running = log.place.start().await;
-    let served = [running.get("/tile/entries/000").await, running.get("/tile/entries/001").await];
+    let expected = [running.get("/tile/entries/000").await, running.get("/tile/entries/001").await];
     running.stop();
     assert_eq!(log.full_bundles(), ["000", "001.gz"]);
 
@@ -107,7 +107,7 @@ async fn bundles_are_compressed_only_on_request_and_are_restored_when_the_settin
     log.fill_bundle("plain-again").await;
     assert_eq!(log.full_bundles(), ["000", "001", "002"]);
     let server = FileServer::start(&log.place.data().join("log")).await;
-    assert_eq!([server.get("/tile/entries/000").await, server.get("/tile/entries/001").await], served);
+    assert_eq!([server.get("/tile/entries/000").await, server.get("/tile/entries/001").await], expected);
     log.place.check().unwrap();
 }
 
@@ -129,6 +129,8 @@ async fn a_damaged_bundle_is_named_and_kept_and_the_others_are_restored() {
     assert_eq!(log.full_bundles(), ["000", "001.gz", "002"]);
     let output = fs::read_to_string(log.place.folder.path().join("stderr")).unwrap();
     assert!(output.contains("some entry bundles stay compressed") && output.contains("entries/001.gz"), "{output}");
+    let refusal = log.place.check().unwrap_err();
+    assert!(refusal.contains("`log/tile/entries/001.gz` cannot be decompressed"), "{refusal}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -65,12 +65,15 @@ impl Objects for Folder {
     }
 
     fn get_log_file(&self, name: &str) -> io::Result<Bytes> {
-        self.compressed(name)?.map_or_else(|| fs::read(self.log.join(name)), compressed::read).map(Bytes::from)
+        match self.compressed(name)? {
+            Some(file) => compressed::read(file).map_err(|error| unreadable_bundle(name, &error)).map(Bytes::from),
+            None => fs::read(self.log.join(name)).map(Bytes::from),
+        }
     }
 
     fn get_log_range(&self, name: &str, range: Range<u32>) -> io::Result<Vec<u8>> {
         if let Some(file) = self.compressed(name)? {
-            return compressed::read_range(file, range);
+            return compressed::read_range(file, range).map_err(|error| unreadable_bundle(name, &error));
         }
         let mut bytes = vec![0; range.len()];
         File::open(self.log.join(name))?.read_exact_at(&mut bytes, u64::from(range.start))?;
@@ -107,6 +110,10 @@ impl Objects for Folder {
     fn put_cosigned(&self, disk: &Disk, _size: u64, note: &Bytes) -> io::Result<()> {
         disk.write_atomic(Point::Show, &self.paths.checkpoint(), note)
     }
+}
+
+fn unreadable_bundle(name: &str, error: &io::Error) -> io::Error {
+    io::Error::new(error.kind(), format!("`log/{name}.gz` cannot be decompressed ({error}): restore it from a backup or a mirror"))
 }
 
 fn widest_in(folder: &Path) -> io::Result<Option<u16>> {

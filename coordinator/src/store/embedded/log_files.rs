@@ -40,7 +40,7 @@ pub(in crate::store) fn restore_plain_bundles(disk: &Disk, paths: &Paths, size: 
     if files.is_empty() {
         return;
     }
-    tracing::info!(bundles = files.len(), "decompressing the log's entry bundles, because `log.compress` is not set");
+    tracing::info!(bundles = files.len(), "decompressing the log's entry bundles, because `log.compress` is off");
     let problems = match check_space(&paths.log(), &files) {
         Ok(()) => {
             files.iter().filter_map(|file| decompress(disk, file).err().map(|error| format!("`{}`: {error}", file.display()))).collect()
