@@ -6,8 +6,6 @@
   changes   If a change to a project passes with --since, the real installer still installs the pinned code.
   evidence  A cache, another directory, a coordinator or a pack never turns a failure into a pass.
 
-With --seed 2, each property fails for the programs of commit 8d6e99f4. Check that again after you change the mutations.
-
 The exit code is 1 if a property is violated, and 2 if a control has failed or an installer is missing. The tests need Linux.
 """
 
@@ -26,6 +24,7 @@ import faults
 import oracle
 from bench import Run, SetupError
 
+# With seed 2, each of these fails for the programs of commit 8d6e99f4. Check that again after a change of the mutations.
 PROPERTIES = {"faults": faults.check, "oracle": oracle.check, "changes": changes.check, "evidence": evidence.check}
 
 
