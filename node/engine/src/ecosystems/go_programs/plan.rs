@@ -118,7 +118,7 @@ fn settings(info: &BuildInfo, recipes: &Recipes) -> Result<(BTreeMap<String, Str
             ("-compiler", "gc") | ("-buildmode", "exe") | ("CGO_ENABLED", "0") => {}
             ("-trimpath", "true") | ("-buildmode", "pie") => arguments.push(format!("{name}={value}")),
             ("-tags", _) if is_word => {
-                if let Some(tag) = value.split(',').find(|tag| !STANDARD_TAGS.contains(tag) && !recipes.has_word(tag)) {
+                if let Some(tag) = value.split(',').find(|tag| !STANDARD_TAGS.contains(tag) && !recipes.has_build_tag(tag)) {
                     return Err(Refusal::Unnamed(format!("the build tag {tag}")));
                 }
                 arguments.push(format!("{name}={value}"));

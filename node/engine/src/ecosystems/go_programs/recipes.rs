@@ -15,6 +15,8 @@ const NAMES: [&str; 10] =
     ["makefile", "justfile", "taskfile", "goreleaser", "magefile", "dockerfile", "build", "release", "package.json", "pyproject.toml"];
 /// Folders whose files are all build files.
 const FOLDERS: [&str; 5] = ["workflows", "scripts", "script", "build", "hack"];
+/// The words that mark a command or a variable as one for tests or linters.
+const CHECKS: [&str; 8] = ["test", "tests", "gotestsum", "ginkgo", "vet", "lint", "staticcheck", "e2e"];
 
 /// The build files and the modules of a source tree.
 #[derive(Debug, Default)]
@@ -53,15 +55,37 @@ impl Recipes {
         self.modules.iter().filter_map(inside).min_by_key(|(_, _, rest)| rest.len())
     }
 
-    /// Whether a build file has this word.
-    pub(super) fn has_word(&self, word: &str) -> bool {
-        self.texts.iter().any(|text| words(text).any(|own| own == word))
+    /// Returns whether a build file names `tag` as a build tag, in a statement that is not about tests or linters.
+    ///
+    /// The published program chooses its tags, so the uploader could otherwise switch on code that is only meant for tests.
+    pub(super) fn has_build_tag(&self, tag: &str) -> bool {
+        let names_tag = |statement: &String| {
+            let lower = statement.to_ascii_lowercase();
+            let is_check = lower.split(|c: char| !c.is_ascii_alphanumeric()).any(|word| CHECKS.contains(&word));
+            !is_check && lower.find("tags").is_some_and(|start| words(&statement[start..]).any(|word| word == tag))
+        };
+        self.texts.iter().any(|text| statements(text).iter().any(names_tag))
     }
 
     /// Whether a build file has this text.
     pub(super) fn has(&self, part: &str) -> bool {
         self.texts.iter().any(|text| text.contains(part))
     }
+}
+
+/// Splits a build file into lines, but keeps a line with its continuation, and a key `tags:` of YAML with its list. Comments are left out.
+fn statements(text: &str) -> Vec<String> {
+    let mut all: Vec<String> = Vec::new();
+    for line in text.lines().map(str::trim).filter(|line| !line.starts_with('#')) {
+        match all.last_mut() {
+            Some(last) if last.ends_with('\\') || (last.trim_start_matches("- ").starts_with("tags:") && line.starts_with("- ")) => {
+                last.push(' ');
+                last.push_str(line);
+            }
+            _ => all.push(line.to_owned()),
+        }
+    }
+    all
 }
 
 fn is_build_file(name: &str) -> bool {
@@ -71,4 +95,29 @@ fn is_build_file(name: &str) -> bool {
 fn module_of(manifest: &str) -> Option<String> {
     let mut words = manifest.lines().map(str::split_whitespace).find(|words| words.clone().next() == Some("module"))?;
     Some(words.nth(1)?.trim_matches('"').to_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_build_tag_counts_only_where_a_build_names_it_as_one() {
+        for (text, counts) in [
+            ("go build -tags slim ./cli", true),
+            ("go build \\\r\n  -tags=netgo,slim \\\r\n  ./cli", true),
+            ("BUILD_TAGS ?= sqlite slim", true),
+            ("builds:\n  - tags:\n      - netgo\n      - slim\n", true),
+            ("go test -tags slim ./...\ngo build -tags slim", true),
+            ("go test -tags slim ./...\ngo build ./cli", false),
+            ("go test \\\n  -tags slim ./...", false),
+            ("TEST_TAGS = slim", false),
+            ("golangci-lint run --build-tags slim", false),
+            ("# go build -tags slim", false),
+            ("FROM debian:slim\nRUN go build -tags netgo", false),
+            ("tags:\n  - netgo\nbinary: slim", false),
+        ] {
+            assert_eq!(Recipes { texts: vec![text.to_owned()], ..Recipes::default() }.has_build_tag("slim"), counts, "{text}");
+        }
+    }
 }
