@@ -21,7 +21,7 @@ use quorate_inspect::release::Release;
 use quorate_inspect::services::go_proxy;
 use quorate_inspect::source::{Candidate, LaidOut, ResolveError, SourceTier};
 use quorate_proto::result::{Assist, NotAttemptedReason, Outcome, Phase, Tool};
-use quorate_proto::{Digest, FileName, Purl};
+use quorate_proto::{Digest, FileName, Purl, Timestamp};
 use quorate_registries::attestation::Attestation;
 use quorate_registries::cache::Cache;
 use quorate_registries::{Download, Http, RegistryError};
@@ -294,6 +294,11 @@ pub(crate) trait PackageEcosystem: Ecosystem<Listing: Clone, Facts: Clone> {
     type Reader: PackageRegistry<Listing = Self::Listing, Facts = Self::Facts>;
 
     fn reader(&self) -> &Self::Reader;
+
+    /// Returns when the release's first file was uploaded. A build sees the registry as it was then, so a later file gains no later tools.
+    fn released_at(release: &Release<Self::Facts>) -> Option<Timestamp> {
+        release.registry.published_at
+    }
 
     /// A release in the form that the source comparison takes.
     fn artifact(&self, release: &Release<Self::Facts>) -> Artifact {

@@ -423,6 +423,21 @@ async fn a_build_requirement_published_later_brings_only_an_admitted_newer_toolc
 }
 
 #[tokio::test]
+async fn a_file_that_is_added_later_gains_no_later_build_requirement() {
+    let published = unhosted("print('demo')\n");
+    let source = sdist_requiring(&format!("import needed\n{COPY}"), &published, &["needed>=1"]);
+    let mut index = Index::new(vec![(SDIST, Answer::Bytes(source))]);
+    index.add(WHEEL, "2024-09-01T00:00:00Z", Answer::Bytes(published));
+    for (version, uploaded) in [("1.5", "2024-01-01T00:00:00Z"), ("1.6", "2024-07-01T00:00:00Z")] {
+        index.add(&format!("needed-{version}-py3-none-any.whl"), uploaded, Answer::Bytes(release::wheel_of("needed", version, "x = 1\n")));
+    }
+    let index = index.start().await;
+    let finding = Bench::new(Some(&index)).rebuild().await.unwrap();
+    let needed: Vec<_> = finding.toolchain.iter().filter(|tool| tool.name == "needed").map(|tool| tool.version.as_str()).collect();
+    assert_eq!(needed, ["1.5"]);
+}
+
+#[tokio::test]
 async fn a_registry_that_fails_for_a_requirement_is_not_a_build_that_fails() {
     for answer in [Answer::Failing, Answer::OtherBytes] {
         let error = needing("2024-01-01T00:00:00Z", answer).await.unwrap_err();

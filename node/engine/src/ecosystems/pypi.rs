@@ -156,6 +156,10 @@ impl Pypi {
 impl PackageEcosystem for Pypi {
     type Reader = PypiIndex;
 
+    fn released_at(release: &Release<Facts>) -> Option<Timestamp> {
+        release.registry.published_at.into_iter().chain(release.facts.first_uploaded_at).min()
+    }
+
     fn reader(&self) -> &PypiIndex {
         &self.reader
     }
@@ -258,7 +262,7 @@ impl Ecosystem for Pypi {
             file: release.file.as_str(),
             package: release.package.name(),
             version: release.package.version().unwrap_or_default(),
-            uploaded_at: release.registry.published_at,
+            uploaded_at: Self::released_at(release),
             settings: &release.settings,
             generator_until,
             source_kind: candidate.source.kind,

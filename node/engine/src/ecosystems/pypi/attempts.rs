@@ -141,6 +141,7 @@ mod tests {
                 source_distribution: None,
                 newest: None,
                 attestation: None,
+                first_uploaded_at: None,
             },
         }
     }

@@ -48,6 +48,7 @@ pub struct Listing {
     source_distribution: Option<PublishedFile>,
     wheel: Option<PublishedFile>,
     newest: Option<PublishedFile>,
+    first_uploaded_at: Option<Timestamp>,
 }
 
 impl PypiIndex {
@@ -141,11 +142,12 @@ impl Registry for PypiIndex {
         let wheel = release::sibling_wheel(&files, &file.name);
         let version = release::version_of(package)?;
         let newest = release::newest(&project, &version, ASIDE_BYTES_MAX);
+        let first_uploaded_at = files.iter().filter_map(|file| file.uploaded_at).min().map(Timestamp::whole_seconds);
         Ok(Listed {
             file: file.name.clone(),
             view: release::registry_view(file, file.size_bytes.unwrap_or_default(), observed_at),
             refusal,
-            listing: Listing { file: file.clone(), version, source_distribution, wheel, newest },
+            listing: Listing { file: file.clone(), version, source_distribution, wheel, newest, first_uploaded_at },
         })
     }
 
@@ -159,9 +161,9 @@ impl Registry for PypiIndex {
         if target == Target::SourceDistribution {
             metadata.generator = self.generator_beside(listed.listing.wheel.as_ref()).await;
         }
-        let Listing { file, version, source_distribution, newest, .. } = listed.listing;
+        let Listing { file, version, source_distribution, newest, first_uploaded_at, .. } = listed.listing;
         let attestation = release::attestation(&file);
-        Facts { version, target, metadata, source_distribution, newest, attestation }
+        Facts { version, target, metadata, source_distribution, newest, attestation, first_uploaded_at }
     }
 }
 

@@ -48,7 +48,14 @@ impl PackageRegistry for PypiIndex {
         let others = versions.into_iter().filter_map(|(version, files)| {
             let file = most_alike(&files, release.file.as_str())?;
             let view = release::registry_view(file, file.size_bytes.unwrap_or_default(), release.registry.observed_at);
-            let listing = Listing { file: file.clone(), version: version.clone(), source_distribution: None, wheel: None, newest: None };
+            let listing = Listing {
+                file: file.clone(),
+                version: version.clone(),
+                source_distribution: None,
+                wheel: None,
+                newest: None,
+                first_uploaded_at: None,
+            };
             Some(OtherRelease {
                 version: version.to_string(),
                 order: version.cmp(&release.facts.version),

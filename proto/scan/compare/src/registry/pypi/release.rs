@@ -44,6 +44,8 @@ pub struct Facts {
     pub newest: Option<PublishedFile>,
     /// A reference to the publisher's attestations for the file, if the index has any.
     pub attestation: Option<Attestation>,
+    /// When the release's first file was uploaded, if the index says so. Further files can be added at any time.
+    pub first_uploaded_at: Option<Timestamp>,
 }
 
 /// Returns a reference to the file's attestations: their URL, and the SHA-256 by which they identify the file.
