@@ -410,6 +410,15 @@ impl Engine {
         })
     }
 
+    /// Sets the npm registry from which node and the package managers are downloaded. `None` stands for that of this machine's npm.
+    ///
+    /// By default, it is the configured npm registry. Call this if a scanned project may have chosen that one.
+    #[must_use]
+    pub fn with_toolchain_registry(mut self, registry: Option<String>) -> Self {
+        self.npm.toolchain_registry = registry;
+        self
+    }
+
     /// The cache. It has the rebuilt file of a finding under its digest.
     pub fn cache(&self) -> &Cache {
         &self.context.cache

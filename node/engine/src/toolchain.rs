@@ -33,6 +33,8 @@ const ENTRIES_MAX: usize = 100_000;
 const DEPTH_MAX: usize = 64;
 /// Longest wait for a toolchain in a rebuild without a time limit. A download takes less.
 pub const WAIT: Duration = Duration::from_hours(2);
+/// Separates a version from the digest of its archive, in the name of a toolchain's directory.
+const ARCHIVE_MARK: char = '@';
 /// Longest version.
 const VERSION_BYTES_MAX: usize = 64;
 
@@ -184,6 +186,11 @@ impl ToolchainCache {
         Self { dir: cache.toolchains(), cache: cache.clone() }
     }
 
+    /// Returns the name of a toolchain that is used only for the archive with this digest. The other methods take it as the version.
+    pub(crate) fn of_archive(version: &str, archive: Digest) -> String {
+        format!("{version}{ARCHIVE_MARK}{}", archive.to_hex())
+    }
+
     /// Finds a toolchain and checks its digest. Removes a damaged one. Counts as use, for [`ToolchainCache::prune`].
     pub fn get(&self, kind: Kind, version: &str) -> Option<Toolchain> {
         let toolchain = self.read(kind, version)?;
@@ -212,7 +219,7 @@ impl ToolchainCache {
         let folder =
             self.folder_of(kind, version).ok_or_else(|| io::Error::other(format!("`{version}` is not a valid version of a toolchain")))?;
         let digest = digest_of_tree(&staging.folder())?;
-        let record = Record { kind, version: version.to_owned(), digest, provenance };
+        let record = Record { kind, version: plain_version(version).to_owned(), digest, provenance };
         fs::write(staging.folder.path().join(RECORD), serde_json::to_vec_pretty(&record)?)?;
         fs::create_dir_all(self.dir.join(kind.name()))?;
         // A folder cannot be renamed over one that has files.
@@ -254,7 +261,8 @@ impl ToolchainCache {
         let mut removed = Vec::new();
         for (toolchain, _, used) in self.list() {
             if now.duration_since(used).unwrap_or_default() >= unused {
-                self.remove(toolchain.kind, &toolchain.version)?;
+                let name = toolchain.folder.parent().and_then(Path::file_name).unwrap_or_default();
+                self.remove(toolchain.kind, &name.to_string_lossy())?;
                 removed.push(toolchain);
             }
         }
@@ -276,7 +284,7 @@ impl ToolchainCache {
         // Nobody signed the digest in this file, so only this user may have been able to write it.
         let is_own = meta.is_file() && meta.uid() == rustix::process::geteuid().as_raw() && meta.mode() & 0o022 == 0;
         let record: Record = serde_json::from_slice(&fs::read(file).ok().filter(|_| is_own && meta.len() <= RECORD_BYTES_MAX)?).ok()?;
-        let is_it = record.kind == kind && record.version == version;
+        let is_it = record.kind == kind && record.version == plain_version(version);
         is_it.then(|| Toolchain {
             kind,
             version: record.version,
@@ -287,10 +295,15 @@ impl ToolchainCache {
     }
 
     fn folder_of(&self, kind: Kind, version: &str) -> Option<PathBuf> {
-        let is_plain = |c: char| c.is_ascii_alphanumeric() || ".-+_".contains(c);
+        let is_plain = |c: char| c.is_ascii_alphanumeric() || ".-+_".contains(c) || c == ARCHIVE_MARK;
         let is_version = version.starts_with(|c: char| c.is_ascii_alphanumeric()) && version.chars().all(is_plain);
-        (is_version && version.len() <= VERSION_BYTES_MAX).then(|| self.dir.join(kind.name()).join(version))
+        (is_version && plain_version(version).len() <= VERSION_BYTES_MAX).then(|| self.dir.join(kind.name()).join(version))
     }
+}
+
+/// Returns the version in the name of a toolchain's directory.
+fn plain_version(name: &str) -> &str {
+    name.split_once(ARCHIVE_MARK).map_or(name, |(version, _)| version)
 }
 
 struct Entry {

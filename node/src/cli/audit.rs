@@ -278,8 +278,7 @@ async fn run_tasks(args: &Args, audit: &Audit, tasks: Vec<Task>) -> anyhow::Resu
 
 fn engine(args: &Args, config: EngineConfig, audit: &Audit) -> anyhow::Result<Engine> {
     let work_dir = config.work_dir.clone();
-    let engine = Engine::new(config)?.keeping_surveys();
-    let engine = engine.with_forges(args.engine.sources.forges()?).with_image_repositories(args.engine.image_repositories());
+    let engine = args.engine.engine_with(config)?.keeping_surveys();
     engine.accept_moves(audit.accepted_moves.clone());
     engine.accept_signers(&audit.results.signers())?;
     BuildDir::remove_abandoned(&work_dir).context("removing what a killed run has left")?;

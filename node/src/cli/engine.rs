@@ -68,12 +68,17 @@ impl EngineArgs {
         self.build_image_repository.clone()
     }
 
+    /// Makes an engine with a configuration from [`Self::config`], and with the options that the configuration has no field for.
+    pub(crate) fn engine_with(&self, config: EngineConfig) -> anyhow::Result<Engine> {
+        let engine = Engine::new(config)?.with_forges(self.sources.forges()?);
+        Ok(engine.with_image_repositories(self.image_repositories()).with_toolchain_registry(self.sources.own_npm_registry()?))
+    }
+
     /// Makes the engine, with the hosts and registries of the settings files too. Builds run in folders below `scratch`.
     pub(crate) fn engine(&self, scratch: &Path) -> anyhow::Result<Engine> {
         self.sources.read_company(ProjectState::WorkingTree)?;
         quorate_registries::private::declare(&self.sources.private());
-        let forges = self.sources.forges()?;
-        Ok(Engine::new(self.config(scratch))?.with_forges(forges).with_image_repositories(self.image_repositories()))
+        self.engine_with(self.config(scratch))
     }
 
     /// Makes the engine's configuration. Builds run in folders below `scratch`.

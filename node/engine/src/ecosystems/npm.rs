@@ -34,13 +34,15 @@ use quorate_inspect::release::Release;
 use quorate_inspect::release::unpublished::Unpublished;
 use quorate_inspect::source::{Candidate, LaidOut, ResolveError, SourceTier};
 use quorate_proto::result::{Assist, Phase};
-use quorate_proto::{Digest, FileName, Purl, Timestamp};
+use quorate_proto::{Digest, FileName, PackageType, Purl, Timestamp};
 use quorate_registries::address::AddressError;
 use quorate_registries::attestation::Attestation;
 use quorate_registries::cache::digest_of;
 use quorate_registries::{Download, RegistryError};
 use release::{Archive, Facts, Published};
 use serde_json::json;
+use tokio::sync::OnceCell;
+use url::Url;
 
 use crate::build_dir::shelf::{Origin, Shelf};
 use crate::build_dir::{BuildDir, BuildError, Failure, SOURCE};
@@ -72,6 +74,10 @@ pub use turn::Turn;
 pub struct Npm {
     context: Context,
     pub(crate) reader: NpmRegistry,
+    /// The registry of node and the package managers. `None` stands for the one that this machine's npm uses.
+    pub(crate) toolchain_registry: Option<String>,
+    /// The same registry, once it has been looked up.
+    toolchain_url: OnceCell<Url>,
     /// The zlib line of each artifact that was already tested, by the artifact's digest.
     replayed: Mutex<BTreeMap<Digest, Option<Zlib>>>,
     /// What packages of a workspace have left for the others.
@@ -109,7 +115,16 @@ impl Npm {
     /// Creates the ecosystem. Asks the registry nothing yet.
     pub fn new(context: Context) -> Self {
         let reader = NpmRegistry::new(Arc::new(context.services()));
-        Self { context, reader, replayed: Mutex::default(), installations: Shelf::default(), bundles: bundle::SharedBundles::default() }
+        let toolchain_registry = context.registries.get(PackageType::Npm.as_str()).cloned();
+        Self {
+            context,
+            reader,
+            toolchain_registry,
+            toolchain_url: OnceCell::new(),
+            replayed: Mutex::default(),
+            installations: Shelf::default(),
+            bundles: bundle::SharedBundles::default(),
+        }
     }
 
     /// Treats these files as if this machine had run `npm publish` on them.

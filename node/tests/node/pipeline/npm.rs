@@ -1,6 +1,7 @@
 //! Rebuilds npm packages from a registry and a repository made in the test, with this machine's own npm.
 
 mod actions;
+mod caches;
 mod history;
 mod programs;
 mod publisher;
@@ -143,7 +144,8 @@ fn checkout(folder: &Path, lock: Option<&Listed>) {
     std::fs::write(folder.join("package.json"), serde_json::to_string_pretty(&manifest).unwrap()).unwrap();
     std::fs::write(folder.join("build.js"), BUILD).unwrap();
     if let Some(pinned) = lock {
-        let entry = json!({ "version": pinned.version, "resolved": "https://registry.example/helper/-/helper-1.0.0.tgz", "integrity": pinned.integrity, "dev": true });
+        let resolved = format!("https://registry.example/helper/-/helper-{}.tgz", pinned.version);
+        let entry = json!({ "version": pinned.version, "resolved": resolved, "integrity": pinned.integrity, "dev": true });
         let root = json!({ "name": "demo", "version": "1.0.0", "devDependencies": { "helper": "^1.0.0" } });
         let lock = json!({ "name": "demo", "version": "1.0.0", "lockfileVersion": 3, "requires": true, "packages": { "": root, "node_modules/helper": entry } });
         std::fs::write(folder.join("package-lock.json"), lock.to_string()).unwrap();

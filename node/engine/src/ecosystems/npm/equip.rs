@@ -5,6 +5,7 @@ use std::io;
 use quorate_inspect::definition::Field;
 use quorate_inspect::release::Release;
 use quorate_proto::result::{Assist, Phase};
+use quorate_registries::npm::default_registry;
 use quorate_registries::npm::registry::Registry;
 use semver::Version;
 
@@ -105,7 +106,9 @@ impl Npm {
     }
 
     pub(super) async fn tool_source(&self) -> Result<Source, BuildError> {
-        Ok(Source { registry: self.default_registry().await?, cache: self.context.cache.clone() })
+        let found = self.toolchain_url.get_or_try_init(|| default_registry(self.toolchain_registry.as_deref())).await;
+        let base = found.map_err(|error| BuildError::Registry(error.to_string()))?;
+        Ok(Source { registry: Registry::new(self.context.http.clone(), base.clone()), cache: self.context.cache.clone() })
     }
 
     /// Gets a major version of node, by default the newest, with npm and the project's own package manager.

@@ -1,5 +1,8 @@
-//! Gets the versions of node and of the package manager that a publisher used. They come from the registry itself, where their
-//! makers publish them.
+//! Gets the versions of node and of the package manager that a publisher used, from the user's or operator's npm registry.
+//!
+//! A toolchain is cached under the digest of its tarball, and a note says which tarball a registry has served for a version. So one
+//! registry cannot choose the tools of builds that use another. The packages `node-linux-*` are not published by Node.js, and no signature
+//! of theirs is checked.
 
 use std::fs;
 use std::io;
@@ -8,11 +11,13 @@ use std::time::Duration;
 
 use quorate_inspect::checkout::unpack::unpack;
 use quorate_inspect::tarball::UnpackError;
+use quorate_proto::Digest;
 use quorate_proto::result::Tool;
 use quorate_registries::cache::{Cache, Currency};
 use quorate_registries::npm::PackageName;
 use quorate_registries::npm::packument::{self, Packument};
 use quorate_registries::npm::registry::Registry;
+use quorate_registries::secret::redacted;
 use quorate_registries::{Download, RegistryError};
 use semver::Version;
 use tokio::task::spawn_blocking;
@@ -78,6 +83,7 @@ impl Source {
         let (url, download) = self.download(&packument, &version).await?.ok_or_else(none)?;
         let uri = name.purl(&version.to_string()).map_or_else(|| url.to_string(), |purl| purl.to_string());
         let toolchains = ToolchainCache::new(&self.cache);
+        self.cache.put_own_derived(&self.note(kind, &version), &[download.digest.to_hex().as_bytes()])?;
         spawn_blocking(move || unpacked(&toolchains, kind, &version, &download, uri)).await.map_err(io::Error::other)?
     }
 
@@ -98,8 +104,18 @@ impl Source {
     }
 
     async fn cached(&self, kind: Kind, version: &Version) -> io::Result<Option<Toolchain>> {
-        let (toolchains, version) = (ToolchainCache::new(&self.cache), version.to_string());
-        spawn_blocking(move || toolchains.get(kind, &version)).await.map_err(io::Error::other)
+        let Some(tarball) = self.cache.own_derived(&self.note(kind, version)).and_then(|hex| Digest::from_hex(&hex).ok()) else {
+            return Ok(None);
+        };
+        let toolchains = ToolchainCache::new(&self.cache);
+        let name = ToolchainCache::of_archive(&version.to_string(), tarball);
+        spawn_blocking(move || toolchains.get(kind, &name)).await.map_err(io::Error::other)
+    }
+
+    /// Returns the name of the note with the digest of the tarball that this registry has served for a version.
+    fn note(&self, kind: Kind, version: &Version) -> String {
+        let served = format!("{} {kind} {version}", redacted(self.registry.base().as_str()));
+        format!("toolchain-tarball-{}", Digest::of(served.as_bytes()).to_hex())
     }
 }
 
@@ -131,10 +147,10 @@ fn unpacked(
     download: &Download,
     uri: String,
 ) -> Result<Toolchain, ToolchainError> {
-    let version = version.to_string();
+    let name = ToolchainCache::of_archive(&version.to_string(), download.digest);
     let _lock = toolchains.lock(&format!("{kind}-{version}"))?;
     // Another process may have finished it while this one waited for the lock.
-    if let Some(cached) = toolchains.get(kind, &version) {
+    if let Some(cached) = toolchains.get(kind, &name) {
         return Ok(cached);
     }
     let staging = toolchains.stage()?;
@@ -147,7 +163,7 @@ fn unpacked(
         }
     }
     let provenance = Provenance { how: How::Unpacked, uri, digest: download.digest, built_with: Vec::new(), replaced: Vec::new() };
-    Ok(toolchains.keep(staging, kind, &version, provenance)?)
+    Ok(toolchains.keep(staging, kind, &name, provenance)?)
 }
 
 fn package(kind: Kind, version: &Version) -> PackageName {

@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use quorate_proto::Digest;
 use url::Url;
 
 use crate::address::{below, with_slash};
@@ -87,7 +88,9 @@ impl Registry {
 
     /// Downloads a tarball and checks it against all its checksums.
     pub async fn download(&self, url: &Url, integrity: &Integrity, limit: u64, cache: &Cache) -> Result<Download, RegistryError> {
-        self.http.download_checked(url, integrity, "npm", limit, cache).await
+        // A lock file can give one package the checksum of another, so a cached tarball counts only for the path that served it.
+        let family = format!("npm-{}", Digest::of(url.path().as_bytes()).to_hex());
+        self.http.download_checked(url, integrity, &family, limit, cache).await
     }
 
     fn base_of(&self, name: &PackageName) -> &Url {

@@ -219,6 +219,14 @@ impl SourceOptions {
         stated.chain(self.registry.iter().cloned()).collect()
     }
 
+    /// Returns the npm registry that the user has configured. Toolchains come from there, because a project must not choose them.
+    pub fn own_npm_registry(&self) -> anyhow::Result<Option<String>> {
+        let typed = self.registry.iter().rfind(|(name, _)| PackageType::from_alias(name) == Some(PackageType::Npm));
+        let own = Company::read(ProjectState::Ignored)?.registries;
+        let stated = own.by_type().find(|(kind, _)| *kind == PackageType::Npm);
+        Ok(typed.map(|(_, url)| url.as_str()).or(stated.map(|(_, url)| url)).map(str::to_owned))
+    }
+
     /// Returns the URLs of all configured registries.
     ///
     /// The scan downloads packages from these URLs, so a dependency that points to one of them is treated as coming from the public
