@@ -3,8 +3,8 @@
 //! A build sees only its own suites: their signed release files, one package index each, and the packages in these
 //! indexes. Every file is checked against the signed digests first.
 //!
-//! The package that is being rebuilt is served too, because some packages need themselves. This is safe: the build
-//! sees only installed packages, not the package files.
+//! The package that is being rebuilt is served too, because some packages need themselves. The build does not see the package
+//! file, but it could copy the installed files.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
