@@ -1,6 +1,6 @@
 //! Waits for the first operator of a new coordinator, whose policy has none yet.
 //!
-//! Such a policy is not valid, so there is nothing to count. Only invitations are answered. When somebody has joined, the coordinator
+//! Such a policy is not valid, so there is nothing to count. Only invitations and monitoring are answered. When somebody has joined, the coordinator
 //! opens its store, and answers everything else on the same listener.
 
 use std::sync::Arc;
@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 use axum::Router;
-use axum::http::StatusCode;
+use axum::http::{HeaderMap, StatusCode};
 use axum::middleware::from_fn_with_state;
 use axum::routing::{get, post};
 
@@ -60,6 +60,8 @@ fn router(joining: Joining, timeout: Duration) -> Router {
     let waits = async || ApiError::new(StatusCode::SERVICE_UNAVAILABLE, "unavailable", WAITING);
     // Status 200, because a load balancer must let the first operator through.
     let health = Router::new().route("/healthz", get("ok")).route("/readyz", get(WAITING));
-    let routes = health.route("/api/v1/join", post(answer_join)).fallback(waits);
+    // There is nothing to count yet, but Prometheus must not report the coordinator as down.
+    let metrics = async |headers: HeaderMap| quorate_listen::metrics(&headers, String::new());
+    let routes = health.route("/metrics", get(metrics)).route("/api/v1/join", post(answer_join)).fallback(waits);
     routes.layer(from_fn_with_state(timeout, limit)).with_state(Arc::new(joining))
 }

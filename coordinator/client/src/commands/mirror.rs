@@ -86,7 +86,7 @@ pub(crate) async fn run(session: &Session, args: &Args, format: Format) -> anyho
     }
     let log = session.trust.named_log()?;
     let served = LogFiles::Served(session.server.clone());
-    let note = served.checkpoint().await?.context("the coordinator has no checkpoint yet")?;
+    let note = served.required_checkpoint().await?;
     let checkpoint = Checkpoint::from_note(&note, log.key()).context("checking the checkpoint")?;
     let folder = Folder::open(&args.folder)?;
     let mut held = held(log, args).await?;
@@ -258,6 +258,9 @@ impl MirrorView {
     }
 
     fn human(&self) -> String {
+        if self.exit == Exit::NotEnoughEvidence.code() {
+            return format!("HOLD  the directory has no entries of {}: check its path\n", plain(&self.origin));
+        }
         let outcome = if self.findings.is_empty() { "ok" } else { "VIOLATION" };
         let mut text = format!("{outcome}  mirror of {} at size {}, {} entries copied\n", plain(&self.origin), self.size, self.copied);
         for finding in &self.findings {

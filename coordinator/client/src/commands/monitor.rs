@@ -119,7 +119,7 @@ struct Pass<'s> {
 
 impl Pass<'_> {
     async fn run(&mut self) -> anyhow::Result<PassView> {
-        let note = self.files.checkpoint().await?.context("the log has no checkpoint yet")?;
+        let note = self.files.required_checkpoint().await?;
         let checkpoint = Checkpoint::from_note(&note, self.log.key()).context("checking the checkpoint")?;
         let mut report = PassView::new(&checkpoint);
         let cosigned = self.cosigned(&mut report, &note);

@@ -127,7 +127,7 @@ pub(crate) async fn run(session: Session, args: &Args, format: Format) -> anyhow
 
 /// What the pack says about itself. The size of the log is taken first, so that the verdicts consider at least so much of it.
 async fn imprint(session: &Session, signer: SignerId) -> anyhow::Result<Imprint> {
-    let note = LogFiles::Served(session.server.clone()).checkpoint().await?.context("the coordinator has no checkpoint yet")?;
+    let note = LogFiles::Served(session.server.clone()).required_checkpoint().await?;
     let checkpoint = match &session.trust.log {
         Some(log) => log.open(&note).context("checking the checkpoint")?.checkpoint,
         None => Checkpoint::parse(note.unverified_text()).context("reading the checkpoint")?,

@@ -59,6 +59,16 @@ impl LogFiles {
         bytes.map(|bytes| SignedNote::parse(&bytes)).transpose().context("reading the checkpoint")
     }
 
+    /// The newest checkpoint of a log that must have one. The error says where it is missing, because that may be the wrong place.
+    pub(crate) async fn required_checkpoint(&self) -> anyhow::Result<SignedNote> {
+        self.checkpoint().await?.with_context(|| match self {
+            Self::Served(_) | Self::Backup(_) => "the server has no checkpoint: check that `--server` is the address of a log".to_owned(),
+            Self::Folder(folder) => {
+                format!("`{}` has no checkpoint: `--mirror` takes the directory of a copy, and `--server` its URL", folder.display())
+            }
+        })
+    }
+
     /// Reads up to [`AT_ONCE`] entry bundles of a log with `size` entries, beginning with bundle number `first`.
     pub(crate) async fn bundles(&self, first: u64, size: u64) -> anyhow::Result<Vec<(BundlePath, Vec<Entry>)>> {
         let all = (first..size.div_ceil(ENTRIES_PER_BUNDLE).min(first.saturating_add(AT_ONCE))).map(async |index| {

@@ -438,7 +438,10 @@ fn only_the_same_log_can_continue_a_mirror() {
     let (policy, folder) = (world.path("logged.toml"), world.path("mirror"));
     let mirror = |entries: &[Vec<u8>]| world.run(&["mirror", &folder, "--server", &served(entries), "--policy", &policy]);
     let check = || world.run(&["mirror", &folder, "--check", "--policy", &policy]);
-    assert_eq!(check().code, 3, "there is nothing yet");
+    let empty = check();
+    assert_eq!((empty.code, empty.first()), (3, "HOLD  the directory has no entries of quorate.example/log: check its path"));
+    let ran = world.run(&["monitor", "--once", "--mirror", &folder, "--policy", &policy]);
+    assert!(ran.code == 2 && ran.stderr.contains("mirror` has no checkpoint"), "{}", ran.stderr);
     let ran = mirror(&all[..5]);
     assert_eq!((ran.code, ran.first()), (0, "ok  mirror of quorate.example/log at size 5, 5 entries copied"), "{}", ran.stderr);
     assert_eq!(mirror(&all).first(), "ok  mirror of quorate.example/log at size 9, 4 entries copied");

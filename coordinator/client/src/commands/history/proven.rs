@@ -39,7 +39,7 @@ impl ProvenLog {
     /// Fetches the newest checkpoint.
     pub(super) async fn open(server: &Server, log: &TrustedLog) -> anyhow::Result<Self> {
         let files = LogFiles::Served(server.clone());
-        let note = files.checkpoint().await?.context("the coordinator has no checkpoint yet")?;
+        let note = files.required_checkpoint().await?;
         let opened = log.open(&note).context("checking the checkpoint")?;
         Ok(Self { files, opened, tiles: MemoryTiles::default(), read: BTreeMap::new() })
     }

@@ -112,7 +112,7 @@ impl Follower<'_> {
     }
 
     async fn public_checkpoint(&self) -> anyhow::Result<SignedNote> {
-        let note = self.source.checkpoint().await?.context("the coordinator has no checkpoint yet")?;
+        let note = self.source.required_checkpoint().await?;
         if let Some(witnesses) = self.log.witnesses() {
             witnesses.accept_of(self.log.key(), &note)?;
         }
