@@ -26,6 +26,7 @@ use quorate_proto::Purl;
 use quorate_proto::attested::Signers;
 use quorate_proto::network::DebianAddresses;
 use quorate_proto::source_comparison::ComparisonFindings;
+use quorate_tally::advisories::Notice;
 use serde::{Deserialize, Serialize};
 use tokio::sync::{Notify, watch};
 
@@ -93,6 +94,8 @@ pub(crate) struct Task {
     pub(crate) origin: Option<Origin>,
     /// The commits that the node remembers for the version tags of an action.
     pub(crate) tags: Option<KnownTags>,
+    /// The advisories in force, which may be about the inputs of the build.
+    pub(crate) advisories: Arc<Vec<Notice>>,
 }
 
 /// All that a builder hands in for a job.

@@ -295,6 +295,11 @@ impl Account {
         self.conclusion.awaits_commit() || self.track_record.as_ref().is_some_and(TrackRecord::awaits_commit)
     }
 
+    /// Whether a rebuild has verified the release, and a tag that is pushed later would end its risk signal.
+    pub fn awaits_tag(&self) -> bool {
+        self.track_record.as_ref().is_some_and(TrackRecord::awaits_tag)
+    }
+
     /// The conclusion without the departures. A downgraded release is signed as `too-different` only for the sake of earlier programs.
     pub fn plain_conclusion(&self) -> Conclusion {
         let is_stand_in = self.conclusion == Conclusion::TooDifferent && self.departure() == Some(Weight::Downgraded);

@@ -5,6 +5,7 @@
 //! digest, and readers fetch it when they need it.
 
 mod source;
+pub mod uncounted;
 
 use std::fmt;
 

@@ -16,6 +16,9 @@ pub const PEOPLE_LISTED_MAX: usize = 8;
 /// The longest subject, name or message in a track record, in bytes.
 pub const TEXT_BYTES_MAX: usize = 200;
 
+/// The subject of [`DepartureKind::MissingTagOrProvenance`] for a release without a tag.
+pub const MISSING_TAG: &str = "a tag";
+
 /// How many subjects of one kind of departure a headline names.
 const SUBJECTS_NAMED_MAX: usize = 4;
 /// How many digits of a commit are shown.
@@ -150,6 +153,8 @@ pub enum DepartureKind {
     HiddenCode,
     /// The package is new, but its code is in the repository of an established package.
     SplitPackage,
+    /// The release lacks a tag or provenance that its predecessors have, but a rebuild of its commit has verified it.
+    MissingTagOrProvenance,
     /// A kind that a later version has added.
     #[serde(other)]
     Unknown,
@@ -204,6 +209,11 @@ impl TrackRecord {
     pub fn awaits_commit(&self) -> bool {
         let lacks_commit = |one: &Departure| matches!(one.kind, DepartureKind::NoCommit | DepartureKind::NoTag | DepartureKind::OffBranch);
         self.weight() == Some(Weight::Downgraded) && self.departures.iter().any(lacks_commit)
+    }
+
+    /// Whether a tag that is pushed later would end a weak risk signal.
+    pub fn awaits_tag(&self) -> bool {
+        self.departures.iter().any(|one| one.kind == DepartureKind::MissingTagOrProvenance && one.subject.as_deref() == Some(MISSING_TAG))
     }
 
     /// Whether an alert waits for the grace time of a late commit. Code that runs unasked gets none.
@@ -349,6 +359,7 @@ impl DepartureKind {
             Self::LateFile => "it was uploaded later, and can replace a file of the same release that has other code",
             Self::HiddenCode => "a long run of whitespace pushes code off the screen",
             Self::SplitPackage => "it is a new package from the repository of an established one",
+            Self::MissingTagOrProvenance => "it lacks something that earlier releases have",
             Self::Unknown => "it departs from earlier releases in a way that only a newer Quorate knows",
         }
     }
@@ -374,6 +385,7 @@ impl DepartureKind {
                 | Self::RemovedMember
                 | Self::StrayMember
                 | Self::SplitPackage
+                | Self::MissingTagOrProvenance
         )
     }
 

@@ -35,6 +35,7 @@ use crate::debian_archive::address::ArchiveSettings;
 use crate::debian_archive::debian::Debian;
 use crate::environment::ImageRule;
 use crate::fetch::Inputs;
+use crate::finding::Finding;
 use crate::rebuild::Built;
 use crate::sandbox::{Limits, Sandbox};
 use crate::toolchain::download::{self, DownloadError, Downloads};
@@ -300,6 +301,11 @@ pub(crate) trait PackageEcosystem: Ecosystem<Listing: Clone, Facts: Clone> {
         release.registry.published_at
     }
 
+    /// Returns whether a build has chosen its inputs by date, so that one which sees an earlier registry can get other ones.
+    fn has_dated_inputs(_built: &Finding) -> bool {
+        false
+    }
+
     /// A release in the form that the source comparison takes.
     fn artifact(&self, release: &Release<Self::Facts>) -> Artifact {
         Artifact::new(self.reader(), release.clone())
@@ -354,6 +360,17 @@ pub(crate) fn object(literal: Value) -> Map<String, Value> {
 
 /// The assist for a build that used another toolchain version than the wanted one.
 pub const NEAREST_TOOLCHAIN: &str = "nearest-toolchain";
+
+/// The assist of a build that installed its requirements without the commit's lock file.
+pub(crate) const UNUSED_LOCK: &str = "unused-lock";
+
+/// The assists for the commands, the actions and the variables that a build took from the release workflow.
+pub(crate) const WORKFLOW_COMMANDS: &str = "workflow-commands";
+pub(crate) const WORKFLOW_ACTION: &str = "workflow-action";
+pub(crate) const WORKFLOW_VARIABLES: &str = "workflow-variables";
+
+/// The assist of a build that lacked requirements of the source.
+pub(crate) const LEFT_OUT_REQUIREMENTS: &str = "left-out-requirements";
 
 /// The assist of a build that lacked an action of the release workflow.
 pub(crate) const LEFT_OUT_ACTION: &str = "left-out-action";

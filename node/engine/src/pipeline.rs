@@ -10,6 +10,7 @@ mod defined;
 mod fallback;
 mod form;
 mod images;
+mod inputs;
 mod inspector;
 mod intermediates;
 mod job;
@@ -22,7 +23,9 @@ mod record;
 mod rehearsal;
 mod route;
 pub mod time_limit;
+mod uncounted;
 mod unequipped;
+mod waiting;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
@@ -332,6 +335,12 @@ pub struct Engine {
     inspector: Inspector,
     host: OnceCell<Surroundings>,
     comparisons: kept::KeptComparisons,
+    /// What others have reported about the inputs of builds.
+    reports: inputs::Reports,
+    /// Whether the files are not uploaded yet. Nobody knows then how old their inputs will be.
+    is_rehearsal: bool,
+    /// The age of each release at which its inputs are judged. `None` stands for its present age.
+    judges_inputs_at_age: Option<Duration>,
     deb: Deb,
     npm: Npm,
     pypi: Pypi,
@@ -399,6 +408,9 @@ impl Engine {
             inspector: Inspector::new(context.services())?.with_definitions(context.definitions.clone()),
             host: OnceCell::new(),
             comparisons: kept::KeptComparisons::default(),
+            reports: inputs::Reports::new(&context)?,
+            is_rehearsal: false,
+            judges_inputs_at_age: None,
             deb: Deb::new(context.clone()),
             npm: Npm::new(context.clone()),
             pypi: Pypi::new(context.clone()),

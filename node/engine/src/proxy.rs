@@ -157,7 +157,7 @@ impl Proxy {
         let folder = tempfile::Builder::new().prefix("quorate-").tempdir()?;
         let socket = folder.path().join("index");
         let listener = UnixListener::bind(&socket)?;
-        let recorder = Recorder { shared: Arc::new(Shared { pages: Semaphore::new(PAGES_AT_ONCE), log: Mutex::default() }) };
+        let recorder = Recorder::new();
         let count = traffic::current();
         let counted = middleware::from_fn(move |request: Request, next: Next| traffic::within(count.clone(), next.run(request)));
         let routes = routes(recorder.clone()).layer(counted);
@@ -192,6 +192,10 @@ impl Drop for Proxy {
 }
 
 impl Recorder {
+    pub(crate) fn new() -> Self {
+        Self { shared: Arc::new(Shared { pages: Semaphore::new(PAGES_AT_ONCE), log: Mutex::default() }) }
+    }
+
     fn log(&self) -> MutexGuard<'_, Log> {
         // After a panic the record is still consistent, because each entry is added in one step.
         self.shared.log.lock().unwrap_or_else(PoisonError::into_inner)

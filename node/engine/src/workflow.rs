@@ -173,6 +173,19 @@ impl Publication {
         self.needed.iter().chain([&self.job])
     }
 
+    /// Describes each thing that a rebuild may take from the workflow, so that two versions of it can be compared.
+    ///
+    /// The version of an action is left out, because the action is checked as an input. So are GitHub's own actions, which never run.
+    pub(crate) fn effects(&self) -> Vec<String> {
+        let of_step = |Step { variables, options, work, .. }: &Step| match work {
+            Work::Uses { action, .. } if action.starts_with("actions/") => None,
+            Work::Uses { action, inputs, .. } => Some(format!("{:?}", (variables, options, action, inputs))),
+            Work::Run { .. } => Some(format!("{:?}", (variables, options, work))),
+        };
+        let of_publishing = format!("{:?}", (&self.publish.variables, &self.publish.folder));
+        self.jobs().flat_map(|job| &job.steps).filter_map(of_step).chain([of_publishing]).collect()
+    }
+
     /// The version of a tool in the last job that sets it up.
     pub fn tool(&self, tool: Tool) -> Option<&str> {
         self.jobs().rev().find_map(|job| job.tools.get(&tool)).map(String::as_str)

@@ -38,7 +38,7 @@ use super::doctor;
 use super::engine::EngineArgs;
 use memo::Memo;
 use results::Results;
-pub(super) use results::awaits_source;
+pub(super) use results::may_change;
 use shared::Audit;
 use task::Task;
 
@@ -222,6 +222,7 @@ fn open(args: &Args, advice: &Advice) -> anyhow::Result<Audit> {
         allows_unverified: args.allow_unverified && args.options.audit.min_age.is_none(),
         has_pack: advice.pack.is_some(),
         accepted_moves: advice.accepted_moves(),
+        advisories: advice.advisories.with_those_of(&advice.policy),
         results,
         published: Vec::new(),
         memo: Memo::open(&dir),
@@ -280,6 +281,7 @@ fn engine(args: &Args, config: EngineConfig, audit: &Audit) -> anyhow::Result<En
     let work_dir = config.work_dir.clone();
     let engine = args.engine.engine_with(config)?.keeping_surveys();
     engine.accept_moves(audit.accepted_moves.clone());
+    engine.accept_advisories(audit.advisories.clone());
     engine.accept_signers(&audit.results.signers())?;
     BuildDir::remove_abandoned(&work_dir).context("removing what a killed run has left")?;
     Ok(engine)

@@ -78,11 +78,13 @@ fn line(entry: &EntryStatement) -> String {
     format!("{:>6}  {}  {says:<20}  {package}  {file}{warning}", entry.position().sequence, at.to_minute())
 }
 
-/// The headline of a result that speaks against its file.
+/// The headline of a result that is a vote against its file.
 fn accusation(entry: &EntryStatement) -> Option<String> {
     let EntryStatement::Result(statement) = entry else { return None };
     let RebuildResult { package, outcome, source, account, .. } = &statement.predicate;
-    Grounds { package, outcome, source: source.as_ref(), account: account.as_deref() }.accusation()
+    Grounds { package, outcome, source: source.as_ref(), account: account.as_deref() }
+        .accusation()
+        .filter(|_| !statement.predicate.is_ordered())
 }
 
 fn view(entry: &EntryStatement) -> Value {

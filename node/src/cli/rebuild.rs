@@ -55,6 +55,9 @@ pub(crate) struct Args {
     /// Number of listed artifacts to rebuild in parallel [default: number of cores + 1]
     #[arg(long, value_name = "N", requires = "list")]
     jobs: Option<NonZeroUsize>,
+    /// Judges the inputs of each build as if its release were this many seconds old, for the benchmark
+    #[arg(long, value_name = "S", requires = "list", hide = true)]
+    inputs_at_age: Option<u64>,
     /// Seconds for each artifact. The default applies only with `--list` [default: 1800]
     #[arg(long, value_name = "S")]
     time_limit: Option<u64>,
@@ -84,7 +87,7 @@ pub(crate) struct Args {
 
 pub(crate) async fn run(args: Args) -> anyhow::Result<ExitCode> {
     let scratch = super::engine::scratch()?;
-    let engine = Arc::new(args.engine.engine(scratch.path())?);
+    let engine = Arc::new(args.engine.engine(scratch.path())?.judging_inputs_at_age(args.inputs_at_age.map(Duration::from_secs)));
     let time_limit = args.time_limit.map(Duration::from_secs);
     let _in_use = engine.cache().lock_for_use().context("locking the cache")?;
     engine.accept_signers(&args.standalone.signers()?)?;

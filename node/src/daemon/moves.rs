@@ -1,6 +1,7 @@
-//! Learns which new repositories reviewers have accepted: from the node's policy, and from the declarations in the coordinator's log.
+//! Learns which new repositories reviewers have accepted, and which advisories are in force: from the node's policy, and from the
+//! declarations in the coordinator's log.
 //!
-//! Only vouches of people count whom the node's own policy lists. A coordinator can withhold one, but cannot make one.
+//! Only declarations of people count whom the node's own policy lists. A coordinator can withhold one, but cannot make one.
 //! Signers of provenance and Debian's addresses reach each job by the same way.
 
 use std::sync::Arc;
@@ -12,6 +13,7 @@ use quorate_proto::network::DebianAddresses;
 use quorate_registries::cache::Currency;
 use quorate_registries::{Http, RegistryError};
 use quorate_tally::Policy;
+use quorate_tally::advisories::{Advisories, Notice};
 use serde::Deserialize;
 use tokio::sync::{Mutex, watch};
 use url::Url;
@@ -26,14 +28,22 @@ const FOLLOW_EVERY: Duration = Duration::from_secs(5);
 const PAGE_ROWS: usize = 500;
 const PAGE_BYTES_MAX: u64 = 16 << 20;
 
-/// The accepted repositories, as far as the log was read.
+/// What people have declared, as far as it matters to a job.
+#[derive(Clone)]
+pub(super) struct Declared {
+    /// The accepted repositories, each with its package.
+    pub(super) moves: Vec<(Purl, String)>,
+    pub(super) advisories: Arc<Vec<Notice>>,
+}
+
+/// The accepted repositories and the advisories, as far as the log was read.
 pub(super) struct Moves {
     policy: Policy,
-    /// The list of declarations. `None` without a coordinator, or without anybody who may vouch.
+    /// The list of declarations. `None` without a coordinator, or without anybody who may vouch or advise.
     list: Option<(Http, Url)>,
     read: Mutex<Read>,
-    /// The moves in force when the log was read last.
-    known: watch::Sender<Vec<(Purl, String)>>,
+    /// What was in force when the log was read last.
+    known: watch::Sender<Declared>,
     debian: watch::Sender<DebianAddresses>,
 }
 
@@ -41,7 +51,7 @@ pub(super) struct Moves {
 struct Read {
     /// The log index of the newest declaration that was read.
     newest: Option<u64>,
-    /// Vouches for repositories, and retractions.
+    /// Vouches for repositories, advisories and retractions.
     kept: Vec<Arc<VerifiedDeclaration>>,
 }
 
@@ -59,16 +69,24 @@ struct Row {
     envelope: String,
 }
 
+impl Declared {
+    fn of(policy: &Policy, declarations: &[Arc<VerifiedDeclaration>]) -> Self {
+        let advisories = Advisories::among(policy, declarations.iter().map(Arc::as_ref)).with_those_of(policy);
+        Self { moves: policy.accepted_moves(declarations, SystemTime::now().into()), advisories: Arc::new(advisories) }
+    }
+}
+
 impl Moves {
     pub(super) fn new(policy: &Policy, coordinator: Option<&str>) -> Self {
         let url = |address: &str| Url::parse(&format!("{}/api/v1/declarations", address.trim_end_matches('/'))).ok();
-        let list = coordinator.filter(|_| policy.takes_vouches()).and_then(|address| Some((Http::new().ok()?, url(address)?)));
-        let known = watch::Sender::new(policy.accepted_moves(&[], SystemTime::now().into()));
+        let has_signers = policy.takes_vouches() || Advisories::can_be_signed(policy);
+        let list = coordinator.filter(|_| has_signers).and_then(|address| Some((Http::new().ok()?, url(address)?)));
+        let known = watch::Sender::new(Declared::of(policy, &[]));
         Self { policy: policy.clone(), list, read: Mutex::default(), known, debian: watch::Sender::default() }
     }
 
-    /// The moves that are known without a request.
-    pub(super) fn known(&self) -> Vec<(Purl, String)> {
+    /// What is known without a request.
+    pub(super) fn known(&self) -> Declared {
         self.known.borrow().clone()
     }
 
@@ -95,14 +113,14 @@ impl Moves {
         }
     }
 
-    /// The moves in force. Takes one small request if nothing was declared since the last call. Without an answer the known ones hold.
-    pub(super) async fn current(&self) -> Vec<(Purl, String)> {
+    /// What is in force. Takes one small request if nothing was declared since the last call. Without an answer, what is known holds.
+    pub(super) async fn current(&self) -> Declared {
         let mut read = self.read.lock().await;
         if let Ok(Err(error)) = tokio::time::timeout(PATIENCE, self.catch_up(&mut read)).await {
             // The task that submits results reports a coordinator that does not answer.
             tracing::debug!(error = &error as &dyn std::error::Error, "no list of declarations");
         }
-        self.policy.accepted_moves(&read.kept, SystemTime::now().into())
+        Declared::of(&self.policy, &read.kept)
     }
 
     async fn catch_up(&self, read: &mut Read) -> Result<(), RegistryError> {
@@ -133,7 +151,7 @@ impl Moves {
         self.policy.hears(declared.declaration())
             && match declared.declaration() {
                 Declaration::PackageVouch(vouch) => vouch.repository.is_some(),
-                other => matches!(other, Declaration::Retraction(_)),
+                other => matches!(other, Declaration::Advisory(_) | Declaration::Retraction(_)),
             }
     }
 }

@@ -229,7 +229,7 @@ impl Work {
         let is_restated = is_restated && !word.is_ordered() && has_comparisons(&finding.package);
         let restated = is_restated.then(|| (artifact.clone(), comparing::restated(&finding)));
         // The operator hears of it once, and does not wait for the commitments of others.
-        let accusation = accusation(&finding).filter(|_| matches!(step, Some(Step::Commit(_) | Step::Sign(None))));
+        let accusation = accusation(&finding).filter(|_| !word.is_ordered() && matches!(step, Some(Step::Commit(_) | Step::Sign(None))));
         let appended = match step {
             None => return self.finish(id, sourceless, restated).await,
             Some(Step::Wait { until }) => {

@@ -155,6 +155,7 @@ impl Slot {
         let (engine, stage, cache_bytes_max) = (Arc::clone(&engine), self.stage, self.cache_bytes_max);
         builds.begin(fence, async move {
             engine.accept_moves(task.assignment.moves.clone());
+            engine.accept_advisories(task.advisories.iter().cloned());
             let memory = places(&engine, task.job());
             if let Err(error) = memory.replace(&task.remembered()).and_then(|()| memory.replace_tags(task.tags.as_ref())) {
                 return Delivery::of(Err(Failure::Temporary(format!("cannot use the cache: {error}"))));

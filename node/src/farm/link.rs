@@ -156,7 +156,8 @@ impl Link {
         let assignment = serde_json::from_slice(&leased.assignment).map_err(unreadable)?;
         let origin = decode_memory(&leased.origin).map_err(unreadable)?;
         let tags = decode_memory(&leased.tags).map_err(unreadable)?;
-        Ok(Some((leased.fence, Task { assignment, origin, tags })))
+        let advisories = decode_memory::<Vec<_>>(&leased.advisories).map_err(unreadable)?.unwrap_or_default().into();
+        Ok(Some((leased.fence, Task { assignment, origin, tags, advisories })))
     }
 
     /// Keeps a lease alive.

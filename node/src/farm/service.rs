@@ -147,7 +147,9 @@ impl farm_server::Farm for Service {
                 tracing::info!(package = %task.job().package, job = %id, %builder, "{stage} begins");
                 let assignment = serde_json::to_vec(&task.assignment).map_err(|error| Status::internal(error.to_string()))?;
                 let origin = encode_memory(task.origin.as_ref());
-                return Ok(Response::new(LeaseResponse { fence, assignment, origin, tags: encode_memory(task.tags.as_ref()) }));
+                let tags = encode_memory(task.tags.as_ref());
+                let advisories = encode_memory(Some(&*task.advisories).filter(|_| stage == Stage::Build));
+                return Ok(Response::new(LeaseResponse { fence, assignment, origin, tags, advisories }));
             }
             if tokio::time::timeout_at(until.into(), offered.changed()).await.is_err() || Instant::now() >= until {
                 return Ok(Response::new(LeaseResponse::default()));

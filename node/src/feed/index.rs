@@ -100,9 +100,9 @@ impl Index {
         self.artifacts.get(artifact).map(|indexed| indexed.sequence)
     }
 
-    /// Each artifact, and whether the last vote has reproduced it.
+    /// Each artifact, and whether the last vote has reproduced it, even by a build that does not count yet.
     pub(super) fn reproduced(&self) -> BTreeMap<ArtifactId, bool> {
-        self.artifacts.iter().map(|(artifact, indexed)| (artifact.clone(), indexed.said.last.reproduces)).collect()
+        self.artifacts.iter().map(|(artifact, indexed)| (artifact.clone(), indexed.said.last.rests_on_inputs())).collect()
     }
 
     /// Replaces the listed releases. A package without a version is left out, because its watch remembers which files it has queued.

@@ -212,12 +212,15 @@ fn a_repeated_build_is_news_if_it_says_something_else_and_does_not_merely_fail()
     for (last, news) in [(None, [true; 4]), (Some(skipped), [false, true, true, true]), (Some(built), [false, false, false, true])] {
         assert_eq!([skipped, failed, built, other].map(|word| word.adds_to(last.and_then(|last| said(last, 1)))), news, "{last:?}");
     }
-    // A build that had to go without something only confirms.
+    // A build that had to go without something is evidence about a match, whether it confirms that or not.
     let without = |release: &str, outcome: &Outcome| {
         let assist = Assist { name: "ordered-without".to_owned(), value: release.to_owned(), reason: String::new() };
         Word::of(&artifact, outcome, &[assist])
     };
     let confirmed = without("a", &rebuilt(b"artifact"));
+    let differing = without("a", &quorate_tests::different("other", "main.py"));
+    let doubt = Assist { name: "uncounted-build".to_owned(), value: String::new(), reason: String::new() };
+    let uncounted = Word::of(&artifact, &Outcome::SourceUnavailable { summary: String::new() }, &[doubt]);
     for (said, word, news) in [
         (None, confirmed, false),
         (said(skipped, 1), confirmed, false),
@@ -226,6 +229,11 @@ fn a_repeated_build_is_news_if_it_says_something_else_and_does_not_merely_fail()
         (said(confirmed, 2), confirmed, false),
         (said(confirmed, 2), without("b", &rebuilt(b"artifact")), true),
         (said(built, 4), confirmed, false),
+        (said(built, 1), differing, true),
+        (said(failed, 1), differing, false),
+        (said(uncounted, 1), differing, true),
+        (said(uncounted, 1), built, true),
+        (said(uncounted, 1), uncounted, false),
     ] {
         assert_eq!(word.adds_to(said), news, "{word:?} after {said:?}");
     }

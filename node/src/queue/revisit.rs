@@ -1,11 +1,12 @@
-//! Jobs that stay after their result is signed, because publishers often push a tag after the upload.
+//! Jobs that stay after their result is signed, because publishers often push a tag after the upload, and the inputs of a build
+//! settle with time.
 
 use std::time::Duration;
 
 use quorate_engine::finding::Finding;
 use quorate_proto::Timestamp;
 use quorate_proto::account::Account;
-use quorate_proto::result::Outcome;
+use quorate_proto::result::{Outcome, uncounted};
 use quorate_proto::track_record::Weight;
 use quorate_schedule::pauses::{self, AGE_MAX, SEARCH_MAX, SEARCH_MIN, between};
 
@@ -15,11 +16,13 @@ use super::{Pending, Retry};
 const DOWNGRADED_PART: u32 = 4;
 const GRACE: Duration = Duration::from_mins(15);
 
-/// A finding that a later commit can change.
+/// A finding that a later commit can change, or whose build may count later.
 #[derive(Clone, Debug)]
 pub struct Sourceless {
-    /// What the release lacks, with the release as the subject.
-    found: &'static str,
+    /// What the release lacks, with the release as the subject. `None` if it only waits for its build to count.
+    found: Option<&'static str>,
+    /// When its build may begin to count.
+    recheck_at: Option<Timestamp>,
     /// Whether an alert goes out unless the commit is found.
     is_urgent: bool,
     accuses: bool,
@@ -30,14 +33,17 @@ pub struct Sourceless {
 }
 
 impl Sourceless {
-    /// Returns `None` if the finding has a source, and lacks no commit or tag.
+    /// Returns `None` if the finding has a source, lacks no commit or tag, and waits for no input of its build.
     pub fn of(finding: &Finding) -> Option<Self> {
         let account = finding.account.as_deref();
         // An action that is not built has this outcome too, although it has its commit.
         let has_commit = finding.package.is_action() && account.is_some_and(|account| account.commit.is_some());
-        let unavailable = (matches!(finding.outcome, Outcome::SourceUnavailable { .. }) && !has_commit).then_some("has no source");
-        Some(Self {
-            found: account.and_then(lack).or(unavailable)?,
+        let has_source = has_commit || uncounted::because(&finding.assists).is_some();
+        let unavailable = (matches!(finding.outcome, Outcome::SourceUnavailable { .. }) && !has_source).then_some("has no source");
+        let (found, recheck_at) = (account.and_then(lack).or(unavailable), uncounted::recheck_at(&finding.assists));
+        (found.is_some() || recheck_at.is_some()).then(|| Self {
+            found,
+            recheck_at,
             is_urgent: account.is_some_and(is_urgent),
             accuses: account.is_some_and(|account| account.conclusion.accuses()),
             published_at: finding.registry.published_at,
@@ -56,16 +62,31 @@ impl Sourceless {
         Self { searched_at: now, ..self.clone() }
     }
 
+    /// Returns whether the release's build may count later. Only the stage of builds can tell, and it keeps a match meanwhile.
+    pub(crate) const fn awaits_inputs(&self) -> bool {
+        self.recheck_at.is_some()
+    }
+
+    /// Returns whether a commit or tag is missing.
+    pub(crate) const fn awaits_push(&self) -> bool {
+        self.found.is_some()
+    }
+
     /// Returns whether the release must be compared again even if its repository has not changed.
     pub(crate) fn is_outdated(&self, job: &Pending, now: Timestamp) -> bool {
         let published = self.published_at.unwrap_or(job.added);
-        pauses::is_full_search_due(between(published, now), between(published, self.searched_at))
+        self.awaits_inputs() || pauses::is_full_search_due(between(published, now), between(published, self.searched_at))
     }
 
     /// The next search. There is none for an old release, for an ordered build, or for a local copy, which may be gone by then.
     pub(super) fn retry(&self, job: &Pending) -> Option<Retry> {
-        let not_before = self.next(job.added).filter(|_| job.job.way.is_usual() && job.job.artifact_path.is_none())?;
-        let reason = format!("the release {}; its source will be looked for again", self.found);
+        let search = self.found.and_then(|_| self.next(job.added));
+        let recheck = self.recheck_at.map(|time| time.max(self.searched_at.plus(SEARCH_MIN)));
+        let not_before = search.into_iter().chain(recheck).min().filter(|_| job.job.way.is_usual() && job.job.artifact_path.is_none())?;
+        let reason = match self.found {
+            Some(found) => format!("the release {found}; its source will be looked for again"),
+            None => "the release's rebuild does not count yet, and will be checked again".to_owned(),
+        };
         Some(Retry { attempts: 0, denials: 0, not_before, reason, standby: None })
     }
 
@@ -86,6 +107,7 @@ impl Sourceless {
 fn lack(account: &Account) -> Option<&'static str> {
     match account.conclusion {
         conclusion if conclusion.awaits_commit() => Some(conclusion.meaning()),
+        _ if account.awaits_tag() => Some("lacks a tag"),
         _ => account.awaits_commit().then_some("lacks a commit or tag on the branch of earlier releases"),
     }
 }
@@ -105,7 +127,8 @@ mod tests {
     fn a_search_while_the_clock_was_a_year_ahead_is_repeated_soon() {
         let at = Timestamp::from_unix_seconds;
         let found = Sourceless {
-            found: "",
+            found: Some(""),
+            recheck_at: None,
             repositories: Vec::new(),
             is_urgent: true,
             accuses: true,
@@ -120,8 +143,16 @@ mod tests {
         let at = |minute| Timestamp::from_unix_seconds(minute * 60);
         let (is_urgent, published_at) = (is_urgent(&Account { conclusion, ..Account::default() }), published_minute.map(at));
         let next = |last: &Timestamp| {
-            Sourceless { found: "", repositories: Vec::new(), is_urgent, accuses: conclusion.accuses(), published_at, searched_at: *last }
-                .next(at(0))
+            Sourceless {
+                found: Some(""),
+                recheck_at: None,
+                repositories: Vec::new(),
+                is_urgent,
+                accuses: conclusion.accuses(),
+                published_at,
+                searched_at: *last,
+            }
+            .next(at(0))
         };
         std::iter::successors(Some(at(0)), next).map(|time| time.unix_seconds() / 60).collect()
     }
@@ -144,8 +175,16 @@ mod tests {
     fn a_downgraded_release_is_built_again_less_often_after_its_grace_time() {
         let at = |minute: i64| Timestamp::from_unix_seconds(minute * 60);
         let next = |minute| {
-            Sourceless { found: "", repositories: Vec::new(), is_urgent: true, accuses: false, published_at: None, searched_at: at(minute) }
-                .next(at(0))
+            Sourceless {
+                found: Some(""),
+                recheck_at: None,
+                repositories: Vec::new(),
+                is_urgent: true,
+                accuses: false,
+                published_at: None,
+                searched_at: at(minute),
+            }
+            .next(at(0))
         };
         assert_eq!([14, 20, 60].map(next), [15, 25, 75].map(|minute| Some(at(minute))));
     }

@@ -82,6 +82,11 @@ impl Advisories {
         self.signed.values().flatten()
     }
 
+    /// The signed advisories and those of the policy, for a program that does not have the policy.
+    pub fn with_those_of(&self, policy: &Policy) -> Vec<Notice> {
+        self.signed().cloned().chain(policy.all_advisories().iter().filter_map(Notice::of_policy)).collect()
+    }
+
     /// Adds those of the `other` advisories that are missing.
     pub fn merge(&mut self, other: Self) {
         for (key, mut notices) in other.signed {

@@ -17,9 +17,11 @@ use quorate_proto::{ArtifactId, Timestamp};
 use crate::assessor::{Assessor, ResultView};
 use crate::ballot::Ballot;
 use crate::conclusion::{Caveat, Conclusion, Details};
+use crate::cooldown::{CooldownFacts, DEFAULT_COOLDOWNS, kinds_of};
 use crate::finding::{grace_from_upload, has_grace_time, printable};
 use crate::flags::is_off_branch;
 use crate::in_force::InForce;
+use crate::passage::{FileCase, Passage, Tolerance, decide_passage};
 use crate::policy::{Disposition, Policy};
 use crate::severity::Severity;
 use crate::state::State;
@@ -82,6 +84,25 @@ pub fn conclude(finding: LocalFinding<'_>, policy: &Policy, vouches: &[Arc<Verif
     };
     let reason = printable(&reason(assessor, result, state, &approvals));
     Conclusion { artifact: finding.artifact.clone(), state, disposition, published, reason, details }
+}
+
+/// Decides about a file as a scan with default settings does when a pull request adds it: without approvals, and with all of its
+/// unchecked code counting as new.
+pub fn default_passage(finding: LocalFinding<'_>, has_unchecked_code: bool, now: Timestamp) -> Passage {
+    let policy = Policy::without_operators();
+    let (file, rules) = (conclude(finding, &policy, &[], now), policy.gate());
+    let tolerance = Tolerance::of_check(&rules, now).with_cooldowns(&DEFAULT_COOLDOWNS).for_scan();
+    let public_since = file.details.public_since;
+    let facts = CooldownFacts {
+        public_since,
+        unchecked_since: public_since.filter(|_| has_unchecked_code),
+        signals: finding.account.track_record.iter().flat_map(kinds_of).collect(),
+        is_examined: false,
+    };
+    decide_passage(
+        FileCase::new(tolerance.disposition_of(&file), &file.details, public_since.into()).with_cooldown(Some(&facts)),
+        tolerance,
+    )
 }
 
 impl<'a> LocalFinding<'a> {

@@ -7,7 +7,7 @@
 //! A risk signal (a *departure*) never blocks a file, but makes it [wait](Permission::Wait). A trust downgrade does so at any age. Any
 //! other signal does so for the policy's `gate.wait_days`, unless the caller has [`Cooldowns`].
 //!
-//! A scan uses [`Tolerance::of_check`] with [`Tolerance::allowing_unverified`] and [`Tolerance::with_cooldowns`]. A file without findings
+//! A scan uses [`Tolerance::of_check`] with [`Tolerance::for_scan`] and [`Tolerance::with_cooldowns`]. A file without findings
 //! then passes although nothing was rebuilt: at once if all its changes are checked, and otherwise after its cooldown.
 
 mod compared;
@@ -416,6 +416,12 @@ impl<'a> Tolerance<'a> {
     #[must_use]
     pub const fn holding_too_different(self) -> Self {
         Self { holding_caveat: Caveat::TooDifferent, ..self }
+    }
+
+    /// Adds the rules of a plain `quorate scan`: a file without findings passes although nothing was rebuilt, unless it is `too-different`.
+    #[must_use]
+    pub const fn for_scan(self) -> Self {
+        self.allowing_unverified().holding_too_different()
     }
 
     /// Lets the cooldown of each file follow the evidence about it: see [`FileCase::with_cooldown`].

@@ -49,14 +49,17 @@ pub enum TallyVersion {
     /// `quorate-tally/15`: knows the kinds of departure for an ambiguous archive, an unknown setting, code in a version file, a late file,
     /// hidden code and a split package.
     V15,
+    /// `quorate-tally/16`: knows the kind of departure for a verified release without a tag or provenance.
+    V16,
 }
 
 impl TallyVersion {
     /// All versions, the earliest first.
-    pub const ALL: &[Self] = &[Self::V6, Self::V7, Self::V8, Self::V9, Self::V10, Self::V11, Self::V12, Self::V13, Self::V14, Self::V15];
+    pub const ALL: &[Self] =
+        &[Self::V6, Self::V7, Self::V8, Self::V9, Self::V10, Self::V11, Self::V12, Self::V13, Self::V14, Self::V15, Self::V16];
 
     /// The newest version.
-    pub const NEWEST: Self = Self::V15;
+    pub const NEWEST: Self = Self::V16;
 
     /// The name, as in verdicts.
     pub const fn name(self) -> &'static str {
@@ -71,6 +74,7 @@ impl TallyVersion {
             Self::V13 => "quorate-tally/13",
             Self::V14 => "quorate-tally/14",
             Self::V15 => "quorate-tally/15",
+            Self::V16 => "quorate-tally/16",
         }
     }
 
@@ -103,6 +107,7 @@ impl TallyVersion {
     /// A kind of departure as the programs of this version read it. A kind that no version knows yet counts as an unknown, strong signal.
     pub(crate) fn read_kind(self, kind: DepartureKind) -> DepartureKind {
         let last_known = match self {
+            Self::V16 => DepartureKind::MissingTagOrProvenance,
             Self::V15 => DepartureKind::SplitPackage,
             Self::V14 => DepartureKind::DependencyScript,
             _ => DepartureKind::FirstRelease,

@@ -2,7 +2,7 @@
 
 use quorate_proto::account::{Account, Conclusion};
 use quorate_proto::commitment::answer_digest;
-use quorate_proto::result::{Assist, Outcome, RebuildResult};
+use quorate_proto::result::{Assist, Outcome, RebuildResult, uncounted};
 use quorate_proto::track_record::Weight;
 use quorate_proto::{ArtifactId, Digest};
 
@@ -21,6 +21,8 @@ pub struct Word {
     pub reproduces: bool,
     /// Whether a build has run, and the result [is a finding](is_finding). A source comparison may not be able to see that finding.
     pub rebuild_objects: bool,
+    /// Whether a build has given a file, but does not count.
+    is_uncounted: bool,
     conclusion: Option<Conclusion>,
     /// The weight of the heaviest departure.
     weight: Option<Weight>,
@@ -103,6 +105,7 @@ impl Word {
             is_built: outcome.rebuilt().is_some(),
             reproduces: outcome.reproduces(),
             rebuild_objects: has_run && fails_or_holds(outcome, account),
+            is_uncounted: uncounted::because(assists).is_some(),
             conclusion,
             weight: account.and_then(Account::departure),
             awaits_commit: account.is_some_and(Account::awaits_commit),
@@ -123,6 +126,11 @@ impl Word {
         self.ordered.is_some()
     }
 
+    /// Whether the build's inputs may have put code into the file: the build matches, or does not count. Orders are about such files.
+    pub fn rests_on_inputs(self) -> bool {
+        self.reproduces || self.is_uncounted
+    }
+
     /// Whether it accuses or downgrades the file, or reports a rebuild that differs from it.
     pub fn is_flagged(self) -> bool {
         self.conclusion.is_some_and(Conclusion::accuses) || self.weight == Some(Weight::Downgraded) || (self.is_built && !self.reproduces)
@@ -141,11 +149,12 @@ impl Word {
 
     /// Whether it says more than the feed.
     ///
-    /// A build in a way that was ordered confirms the last word or says nothing. So whoever orders one changes no vote.
+    /// A build in a way that was ordered is evidence about the last word, whether it matches or differs. It is never the first word and
+    /// never a vote, so whoever orders one changes no verdict.
     pub fn adds_to(self, said: Option<Said>) -> bool {
         let Some(Said { last, times }) = said else { return self.ordered.is_none() };
         if self.ordered.is_some() {
-            return self.reproduces && last.reproduces && self.ordered != last.ordered && times < CONFIRMED_MAX;
+            return self.is_built && last.rests_on_inputs() && self.ordered != last.ordered && times < CONFIRMED_MAX;
         }
         if self.launders(last) {
             return false;

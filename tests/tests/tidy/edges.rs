@@ -86,6 +86,7 @@ pub(crate) const EDGES: &[(&str, &[&str])] = &[
             "quorate-normalize",
             "quorate-registries",
             "quorate-rules",
+            "quorate-tally",
             "quorate-inspect",
             "quorate-images",
             "quorate-provenance",

@@ -371,7 +371,7 @@ fn naming_older_rules_does_not_hide_a_suspect_file() {
         let ran = monitor(&world, &all, &[]);
         (ran.code, ran.stdout)
     };
-    let said = "says `unbuildable` by `quorate-tally/6`, but `quorate-tally/15` gives `suspect`";
+    let said = "says `unbuildable` by `quorate-tally/6`, but `quorate-tally/16` gives `suspect`";
     for (why, version, engines, expected) in [
         ("it has used the newer rules before", "version = 1", [Engine::V12, Engine::V6].as_slice(), 1),
         ("only the newer rules can read its policy", "version = 5", &[Engine::V6], 1),

@@ -53,6 +53,7 @@ use crate::ecosystem::{
 use crate::ecosystems::cargo::WorkflowCargo;
 use crate::ecosystems::go_programs::WorkflowGo;
 use crate::fetch::{Inputs, check_out};
+use crate::finding::Finding;
 use crate::rebuild::Built;
 use action::Located;
 use plan::attempts::{self, Offers};
@@ -194,6 +195,11 @@ fn source_files(tree: &Path, folder: &Path, archive: &Archive) -> SourceFiles {
 
 impl PackageEcosystem for Npm {
     type Reader = NpmRegistry;
+
+    fn has_dated_inputs(built: &Finding) -> bool {
+        let parameters = built.provenance.as_ref().map(|provenance| &provenance.predicate.build_definition.internal_parameters);
+        parameters.and_then(|all| all.get("installedBy")).is_some_and(|by| *by == plan::InstalledBy::Time.to_string())
+    }
 
     fn reader(&self) -> &NpmRegistry {
         &self.reader

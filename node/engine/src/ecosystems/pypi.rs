@@ -43,6 +43,7 @@ use crate::ecosystem::PackageEcosystem;
 use crate::ecosystem::{Context, Described, Ecosystem, Given, ListError, Listed, Tried, assist, object, tool};
 use crate::environment::{EnvironmentError, ImageRepository, Python};
 use crate::fetch::Inputs;
+use crate::finding::Finding;
 use crate::rebuild::Built;
 use crate::without;
 use crate::workflow;
@@ -158,6 +159,10 @@ impl PackageEcosystem for Pypi {
 
     fn released_at(release: &Release<Facts>) -> Option<Timestamp> {
         release.registry.published_at.into_iter().chain(release.facts.first_uploaded_at).min()
+    }
+
+    fn has_dated_inputs(_: &Finding) -> bool {
+        true
     }
 
     fn reader(&self) -> &PypiIndex {

@@ -58,6 +58,7 @@ impl Rehearsal {
         engine.npm.assume_published(lacking(PackageType::Npm)).await;
         engine.cargo.reader.assume_published(lacking(PackageType::Cargo));
         engine.inspector = engine.inspector.without_remembering();
+        engine.is_rehearsal = true;
         Ok((Self { engine }, places))
     }
 

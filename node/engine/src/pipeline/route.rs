@@ -61,8 +61,14 @@ trait Route: Send {
 
 /// Collects facts until the judge rules, and makes the finding.
 async fn conclude(mut route: impl Route, record: &mut Record) -> Result<Finding, RebuildError> {
+    let ruling = Box::pin(rule(&mut route, record)).await?;
+    Box::pin(finish(route, ruling, record)).await
+}
+
+/// Collects facts until the judge rules.
+async fn rule(route: &mut impl Route, record: &mut Record) -> Result<Ruling, RebuildError> {
     let mut collected = Vec::new();
-    let ruling = loop {
+    loop {
         match judge(&route.case()) {
             Judgement::Needs(need) => {
                 assert!(!collected.contains(&need), "the route has not put {need:?} into its case");
@@ -70,9 +76,13 @@ async fn conclude(mut route: impl Route, record: &mut Record) -> Result<Finding,
                 Box::pin(route.collect(need, record)).await?;
             }
             Judgement::Waits => return Err(RebuildError::Waiting(route.obstacle().unwrap_or_default().to_owned())),
-            Judgement::Rules(ruling) => break ruling,
+            Judgement::Rules(ruling) => return Ok(ruling),
         }
-    };
+    }
+}
+
+/// Makes the finding that follows from the judge's ruling.
+async fn finish(mut route: impl Route, ruling: Ruling, record: &mut Record) -> Result<Finding, RebuildError> {
     let mut finding = Box::pin(route.finding(ruling, record)).await?;
     if let Some(outcome) = ruling.withheld_outcome(|| route.reason(ruling)) {
         withhold(&mut finding, outcome);

@@ -4,14 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use quorate_node::feed::Word;
-use quorate_proto::result::RebuildResult;
+use quorate_proto::result::{RebuildResult, uncounted};
 use quorate_proto::statement::Statement;
 use quorate_proto::verified::VerifiedStatement;
 use quorate_proto::{ArtifactId, Digest, NodeId, Purl, Timestamp};
 use quorate_publishers::{KEPT_FOR, Publication, Run, is_finding};
 use quorate_registries::private;
 
-use crate::cli::audit::awaits_source;
+use crate::cli::audit::may_change;
 
 /// For how long every run repeats a build that gave no file, because the failure may have been temporary.
 const RETRIED_FOR: Duration = Duration::from_hours(3 * 24);
@@ -53,9 +53,9 @@ pub(super) fn kept_results<'p>(previous: Option<&'p Publication>, dropped: &BTre
 
 /// Returns whether a published result makes another rebuild unnecessary. `again` is the option `--again`.
 pub(super) fn is_lasting(result: &RebuildResult, again: bool, now: Timestamp) -> bool {
-    let is_retried =
-        if again { !result.outcome.reproduces() } else { result.outcome.rebuilt().is_none() && now < result.finished_at.plus(RETRIED_FOR) };
-    !is_retried && !awaits_source(result)
+    let has_failed = result.outcome.rebuilt().is_none() && uncounted::because(&result.assists).is_none();
+    let is_retried = if again { !result.outcome.reproduces() } else { has_failed && now < result.finished_at.plus(RETRIED_FOR) };
+    !is_retried && !may_change(result, now)
 }
 
 /// Returns whether a finding says more than the published result about its artifact, by the rule that nodes use for their own feed.

@@ -17,7 +17,7 @@ use quorate_node::key;
 use quorate_proto::account;
 use quorate_proto::declaration::VerifiedDeclaration;
 use quorate_proto::entry::VerifiedEntry;
-use quorate_proto::result::{NotAttemptedReason, Outcome, RebuildResult, SourceKind};
+use quorate_proto::result::{NotAttemptedReason, Outcome, RebuildResult, SourceKind, uncounted};
 use quorate_proto::statement::{Statement, Subject};
 use quorate_proto::verified::{FeedItem, VerifiedStatement};
 use quorate_proto::{ArtifactId, Digest, OperatorId, Purl, SecretKey, Timestamp};
@@ -240,8 +240,10 @@ impl Results {
         let telling = unaccused.filter(|result| headline.is_none() || !matches!(result.outcome, Outcome::NotAttempted { .. }));
         let missing = unaccused.into_iter().flat_map(|result| &result.assists).find(|assist| assist.name == MISSING_IMAGE);
         let remedy = missing.map(|assist| format!("{}, and pass --again", assist.reason));
-        let parts: Vec<_> =
-            headline.into_iter().chain(telling.and_then(|result| why(&result.outcome))).chain(cause).chain(remedy).collect();
+        let parts: Vec<_> = match last.and_then(|result| uncounted::because(&result.assists)) {
+            Some(reason) => vec![format!("its rebuild does not count, because {reason}")],
+            None => headline.into_iter().chain(telling.and_then(|result| why(&result.outcome))).chain(cause).chain(remedy).collect(),
+        };
         let is_told = parts.is_empty() || verdict.grace_until.is_some() || verdict.state == State::Explained;
         if is_told { conclusion } else { Conclusion { reason: parts.join("; "), ..conclusion } }
     }
@@ -275,15 +277,20 @@ impl Signed {
     fn verify(item: FeedItem, operator: OperatorId) -> Option<Self> {
         let entry = VerifiedEntry::verify_item(&item, &BTreeSet::from([operator])).ok()?;
         let statement = entry.result()?.clone();
-        Some(Self { is_due: awaits_source(statement.result()), statement, item })
+        Some(Self { is_due: may_change(statement.result(), SystemTime::now().into()), statement, item })
     }
 }
 
+/// Whether another try may give another result: a source may have turned up, or the inputs of its build may have settled.
+pub(crate) fn may_change(result: &RebuildResult, now: Timestamp) -> bool {
+    awaits_source(result) || uncounted::recheck_at(&result.assists).is_some_and(|time| time <= now)
+}
+
 /// Whether a source may turn up that changes the result. For a result without an account, the repository may never have been asked.
-pub(crate) fn awaits_source(result: &RebuildResult) -> bool {
+fn awaits_source(result: &RebuildResult) -> bool {
     let is_from_upload = result.source.as_ref().is_some_and(|source| source.kind == SourceKind::SourceDistribution);
     match &result.account {
-        Some(account) => account.awaits_commit(),
+        Some(account) => account.awaits_commit() || account.awaits_tag(),
         None => is_from_upload || matches!(result.outcome, Outcome::SourceUnavailable { .. }),
     }
 }

@@ -9,6 +9,7 @@ use quorate_registries::cache::Cache;
 use quorate_scan::collect::findings::CheckedRelease;
 use quorate_scan::collect::rebuilds::Rebuilt;
 use quorate_scan::work::failure::Failures;
+use quorate_tally::advisories::Notice;
 
 use super::memo::Memo;
 use super::results::Results;
@@ -21,6 +22,8 @@ pub(super) struct Audit {
     pub(super) has_pack: bool,
     /// The repository moves that the user's reviewers have approved.
     pub(super) accepted_moves: Vec<(Purl, String)>,
+    /// The advisories that the user trusts. They may be about the inputs of a build.
+    pub(super) advisories: Vec<Notice>,
     pub(super) results: Results,
     /// The files that need no rebuild, because the user has already published a result about them.
     pub(super) published: Vec<ArtifactId>,

@@ -21,6 +21,7 @@ use crate::comparisons::Ranking;
 use crate::config::Config;
 use crate::daemon::DaemonError;
 use crate::daemon::builds::{Builds, examine, failure};
+use crate::daemon::moves::Declared;
 use crate::farm::{ACCOUNTS_MAX, Assignment, Builder, Delivery, Places, Remembered, Settled, Stage, Task};
 use crate::queue::{Claim, Completed, Failure, JobId, Lane, Pending, Sourceless};
 
@@ -49,7 +50,9 @@ impl Out {
     /// Returns how urgent the build is after this comparison. After a search, it is urgent only if the commit has appeared.
     fn need(&self, settled: &Settled) -> BuildNeed {
         let has_commit = |account: &Account| account.commit.is_some() && !account.awaits_commit();
+        let only_awaited_inputs = self.search.as_ref().is_some_and(|search| !search.finding.awaits_push());
         match &settled.delivery.outcome {
+            Ok(_) if only_awaited_inputs && settled.is_undecided => BuildNeed::UncheckedChanges,
             Ok(finding) if self.awaited_source && finding.account.as_deref().is_some_and(has_commit) => BuildNeed::Flagged,
             Ok(_) if self.awaited_source && settled.is_undecided => BuildNeed::UncheckedChanges,
             _ => need_after(&settled.delivery),
@@ -58,6 +61,9 @@ impl Out {
 
     /// Returns the finding if a search for a release from a change feed was in vain, so that no build follows.
     fn still_sourceless(&self, settled: &Settled) -> Option<Sourceless> {
+        if self.search.as_ref().is_some_and(|search| search.finding.awaits_inputs()) {
+            return None;
+        }
         let compared = settled.delivery.outcome.as_ref().ok().filter(|_| self.is_from_feed && self.awaited_source && settled.is_undecided);
         self.unchanged_search().map(|search| search.finding.clone()).or_else(|| Sourceless::of(compared?))
     }
@@ -116,9 +122,10 @@ impl Work {
         self.claims.insert(job.id, Out { claim, awaited_source: job.awaits_source(), compared_in, is_from_feed, search, own_build: None });
         match with_memory(config, &job.job, |places: &Places<'_>| Ok((places.read()?, places.read_tags()?))) {
             Ok((Remembered { precedent, origin }, tags)) => {
-                let (moves, signers, debian) = (self.moves.known(), self.moves.signers(), self.moves.debian());
+                let Declared { moves, advisories } = self.moves.known();
+                let (signers, debian) = (self.moves.signers(), self.moves.debian());
                 let assignment = Assignment { job: job.job.clone(), moves, precedent, signers, debian };
-                self.farm.offer(job, Task { assignment, origin, tags }, stage);
+                self.farm.offer(job, Task { assignment, origin, tags, advisories }, stage);
             }
             // Without its memory a worker would take the package for a new one.
             Err(error) => {
@@ -164,7 +171,9 @@ impl Work {
                         return Delivery::of(Err(Failure::Temporary("the repository has not changed".to_owned())));
                     }
                 }
-                engine.accept_moves(moves.current().await);
+                let Declared { moves, advisories } = moves.current().await;
+                engine.accept_moves(moves);
+                engine.accept_advisories(advisories.iter().cloned());
                 examine(&engine, &task.assignment, stage, cache_bytes_max).await
             });
         }

@@ -59,7 +59,8 @@ impl Played {
         let id = JobId::of(&job);
         let Remembered { precedent, origin } = self.known.clone();
         let assignment = Assignment { job, moves: Vec::new(), precedent, signers: Signers::default(), debian: DebianAddresses::default() };
-        self.dispatch.offer(Offer { id, task: Task { assignment, origin, tags: None }, stage, is_checked }, self.now);
+        self.dispatch
+            .offer(Offer { id, task: Task { assignment, origin, tags: None, advisories: Arc::default() }, stage, is_checked }, self.now);
     }
 
     fn lease(&mut self, name: &str) -> Option<u64> {
@@ -356,7 +357,15 @@ fn one_worker_cannot_make_the_node_sign_a_flag_or_a_comparison_that_is_checked()
         let id = JobId::of(&job);
         let assignment =
             Assignment { job, moves: Vec::new(), precedent: None, signers: Signers::default(), debian: DebianAddresses::default() };
-        dispatch.offer(Offer { id, task: Task { assignment, origin: None, tags: None }, stage: Stage::Account, is_checked }, now);
+        dispatch.offer(
+            Offer {
+                id,
+                task: Task { assignment, origin: None, tags: None, advisories: Arc::default() },
+                stage: Stage::Account,
+                is_checked,
+            },
+            now,
+        );
         for (name, status) in comparisons {
             let (fence, ..) = dispatch.lease(&builder(name), Stage::Account, now).unwrap();
             assert!(dispatch.hand_in(&builder(name), fence, Some(comparison(*status)), now));

@@ -26,7 +26,8 @@ async fn rebuilt_once() -> (Bench, Counted) {
     let finding = bench.rebuild().await.unwrap();
     assert!(matches!(finding.outcome, Outcome::Identical { .. }), "{:?}", finding.outcome);
     let asked = index.counted.asked();
-    assert_eq!((finding.fetched.requests, finding.fetched.unchanged), (asked.len() as u64, 0));
+    // Only the first rebuild asks for the requirement's page again, to learn its age.
+    assert_eq!((finding.fetched.requests, finding.fetched.unchanged), (asked.len() as u64, 1));
     let files = || asked.iter().filter(|(path, _)| path.starts_with("/files/"));
     assert!(files().count() == 3 && finding.fetched.size_bytes > 1000, "{asked:?}");
     (bench, index.counted.clone())

@@ -5,6 +5,7 @@ mod catching_up;
 mod compared;
 mod followed;
 mod images;
+mod inputs;
 mod minute;
 mod sharing;
 

@@ -3,6 +3,7 @@
 mod actions;
 mod caches;
 mod history;
+mod inputs;
 mod programs;
 mod publisher;
 mod saving;

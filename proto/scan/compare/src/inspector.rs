@@ -205,6 +205,18 @@ impl Inspector {
         newest.map_err(InspectError::list(package))
     }
 
+    /// Returns when a file of a PyPI, npm, cargo or Maven package was uploaded, without downloading it. `None` if the registry does not say.
+    pub async fn upload_time(&self, package: &Purl, file: Option<&FileName>) -> Result<Option<Timestamp>, InspectError> {
+        let view = match package.kind() {
+            Some(PackageType::Pypi) => Box::pin(self.pypi.list(package, file)).await.map(|listed| listed.view),
+            Some(PackageType::Npm) => Box::pin(self.npm.list(package, file)).await.map(|listed| listed.view),
+            Some(PackageType::Cargo) => Box::pin(self.cargo.list(package, file)).await.map(|listed| listed.view),
+            Some(PackageType::Maven) => Box::pin(self.maven.list(package, file)).await.map(|listed| listed.view),
+            Some(PackageType::Golang | PackageType::Deb) | None => return Err(InspectError::Unsupported(Box::new(package.clone()))),
+        };
+        Ok(view.map_err(InspectError::list(package))?.published_at)
+    }
+
     /// Compares one published file with its repository and its earlier releases.
     ///
     /// If `file` is `None`, the default file of the package's ecosystem is inspected. The future is boxed so that the inspection code is

@@ -16,7 +16,7 @@ use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
 use quorate_durable::{Access, Draft, Flush};
-use quorate_proto::Digest;
+use quorate_proto::{Digest, Timestamp};
 use sha2::{Digest as _, Sha256};
 
 use crate::owner;
@@ -152,6 +152,19 @@ impl Cache {
     /// Writes a derived file that only this user can read.
     pub fn put_own_derived(&self, name: &str, parts: &[&[u8]]) -> io::Result<()> {
         parts.iter().try_fold(self.draft()?, |draft, part| draft.write(part))?.replace(&self.derived(name), Flush::Nothing)
+    }
+
+    /// Returns when this machine first saw a file, and records the current time if the file is new.
+    ///
+    /// If the registry states no upload time, the file's cooldown starts at this time.
+    pub fn first_seen(&self, digest: Digest) -> Timestamp {
+        let name = format!("seen-{}", digest.to_hex());
+        self.own_derived(&name).and_then(|text| text.parse().ok()).unwrap_or_else(|| {
+            let now = Timestamp::from(SystemTime::now()).whole_seconds();
+            // A write error is ignored, because its only effect is that the cooldown starts again with the next scan.
+            let _ = self.put_own_derived(&name, &[now.to_string().as_bytes()]);
+            now
+        })
     }
 
     /// Removes the oldest derived files whose names begin with `prefix`, until the others have at most `bytes_max` bytes together.

@@ -19,9 +19,14 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout_at};
 use url::Url;
 
-use crate::address::with_parts;
+use crate::address::{self, with_parts};
 use crate::{Http, RegistryError};
 
+/// The environment variable that names another OSV server, or `off`.
+const VARIABLE: &str = "QUORATE_OSV";
+const PUBLIC_SERVER: &str = "https://api.osv.dev";
+/// The time limit for all requests about one project, or about the inputs of one build.
+pub const TIME_LIMIT: Duration = Duration::from_secs(15);
 /// The most queries that OSV accepts in one request.
 const QUERIES_MAX: usize = 1000;
 const REQUESTS_AT_ONCE: usize = 4;
@@ -61,6 +66,25 @@ pub enum OsvError {
     /// The answer does not follow the API's documentation.
     #[error("the answer is not usable: {0}")]
     Unusable(&'static str),
+}
+
+/// The environment names an OSV server that is no URL.
+#[derive(Clone, Copy, Debug, thiserror::Error)]
+#[error("{VARIABLE} must be an http or https URL, or `off`")]
+#[non_exhaustive]
+pub struct InvalidServer;
+
+/// Returns the server that this machine asks, if any. Without direct access to git hosts, it asks only one that the user has named.
+pub fn configured_server(reaches_public_hosts: bool) -> Result<Option<Url>, InvalidServer> {
+    let setting = std::env::var_os(VARIABLE).unwrap_or_default().to_string_lossy().into_owned();
+    server(&setting, reaches_public_hosts).map(|server| address::parse(server, VARIABLE).map_err(|_| InvalidServer)).transpose()
+}
+
+fn server(setting: &str, reaches_public_hosts: bool) -> Option<&str> {
+    match setting.trim() {
+        "" => reaches_public_hosts.then_some(PUBLIC_SERVER),
+        named => Some(named).filter(|named| !named.eq_ignore_ascii_case("off")),
+    }
 }
 
 /// A client for one OSV server.

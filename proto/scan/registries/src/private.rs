@@ -9,6 +9,7 @@ use quorate_proto::{PackageType, Purl};
 use url::Url;
 
 use crate::address::with_slash;
+use crate::npm;
 
 static DECLARED: OnceLock<PrivateScopes> = OnceLock::new();
 static PROXIES: OnceLock<Vec<Url>> = OnceLock::new();
@@ -31,6 +32,12 @@ pub fn is_hidden_from(package: &Purl, dependency: &str) -> bool {
 /// Returns whether a package or an action is in a private scope.
 pub fn covers(package: &Purl) -> bool {
     DECLARED.get().is_some_and(|scopes| scopes.covers(package))
+}
+
+/// Returns whether a package comes from another registry than the default one, by its URL or by this machine's npm settings.
+pub fn has_other_registry(package: &Purl) -> bool {
+    let is_scoped = package.kind() == Some(PackageType::Npm) && npm::SCOPES.contains_key(package.namespace().trim_start_matches('@'));
+    is_scoped || package.qualifier("repository_url").is_some()
 }
 
 /// Returns the registry that serves a private name, with a slash at its end.

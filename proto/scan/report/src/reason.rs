@@ -142,6 +142,9 @@ pub enum Reason {
     OtherCommitUnderTag,
     /// The reference to an action has these problems. No age and no option ends the hold that they cause.
     Reference(Vec<ReferenceFinding>),
+
+    /// Nothing speaks against the package, but it lacks a proof that it is checked, and no cooldown stands in for that.
+    Unproven,
 }
 
 impl Reason {

@@ -101,6 +101,25 @@ impl Ruling {
         })
     }
 
+    /// Returns whether the decision about `case` is a vote against the release.
+    pub fn is_against(self, case: &Case) -> bool {
+        let differs = case.rebuild.filter(|_| self.withheld.is_none()).and_then(RebuildFacts::extent).is_some();
+        self.conclusion.accuses() || (self.conclusion.admits_a_match() && differs)
+    }
+
+    /// Returns whether the decision about `case` fails the release, or holds it at any age.
+    pub fn is_finding(self, case: &Case) -> bool {
+        self.is_against(case) || self.signed() == Conclusion::TooDifferent
+    }
+
+    /// Adapts the decision of a source comparison to a rebuild that has not accused the release, but does not count.
+    ///
+    /// The build may have generated the code that the comparison cannot explain. So the release is held at any age, and is not accused.
+    #[must_use]
+    pub const fn beside_uncounted_rebuild(self) -> Self {
+        if self.conclusion.accuses() { Self::new(Conclusion::TooDifferent, None) } else { self }
+    }
+
     /// Returns the conclusion to sign.
     ///
     /// A trust downgrade is signed as `TooDifferent`, because clients that do not read risk signals would otherwise let the release pass
@@ -143,11 +162,9 @@ pub fn judge(case: &Case) -> Judgement {
 /// A decision that already counts against the release is returned unchanged, because a risk signal must never turn a finding into a mere
 /// hold.
 fn by_track_record(case: &Case, ruling: Ruling) -> Result<Ruling, Need> {
-    let signed = case.rebuild.filter(|_| ruling.withheld.is_none());
-    let is_match = signed.is_some_and(|rebuild| rebuild.end == End::Match);
-    let is_against = ruling.conclusion.accuses() || (ruling.conclusion.admits_a_match() && signed.and_then(RebuildFacts::extent).is_some());
+    let is_match = ruling.withheld.is_none() && case.rebuild.is_some_and(|rebuild| rebuild.end == End::Match);
     match case.track {
-        _ if is_against || case.has_other_sum => Ok(ruling),
+        _ if ruling.is_against(case) || case.has_other_sum => Ok(ruling),
         Signals::Unread => Err(Need::TrackRecord { is_verified: is_match && ruling.conclusion == Conclusion::NoObjection }),
         Signals::Kept => Ok(ruling),
         Signals::Downgraded => {

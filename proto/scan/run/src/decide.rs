@@ -3,7 +3,7 @@
 //! [`decide`] is the only function that makes this choice. It takes four steps:
 //!
 //! 1. It starts from the verdicts on the package's files. A source comparison with a finding, or with a risk signal, is such a verdict.
-//! 2. It adds the reasons that [`RULES`] find in the other facts.
+//! 2. It adds the reasons that [`RULES`] find in the other facts. The last rule holds a package that would pass without a [`Proof`].
 //! 3. It asks `quorate_tally::passage::decide_passage` whether the package must wait. That function holds a risk signal or unchecked
 //!    changes until their cooldown ends, and a trust downgrade at any age. The gate asks it too, so both agree.
 //! 4. It lets the package pass if somebody has accepted exactly this finding.
@@ -19,13 +19,14 @@ use quorate_lockfile::{Origin, Privacy};
 use quorate_proto::track_record::Weight;
 use quorate_proto::{PackageType, Timestamp};
 use quorate_report::advice::Decision;
-use quorate_report::{AcceptedBy, Baseline, Outcome, PackageResult, Reason, RowState};
+use quorate_report::{AcceptedBy, Baseline, MissingProof, Outcome, PackageResult, Reason, RowState};
 use quorate_tally::conclusion::Caveat;
 use quorate_tally::passage::{Clause, FileCase, Passage, Tolerance, decide_passage};
 
 use crate::collect::action_clock;
 use crate::collect::findings::CheckedFile;
 use crate::collect::package::{PackageFacts, PinnedChecksum};
+use crate::collect::proof::{self, Checked, Proof};
 use crate::select::actions::Problem;
 use crate::settings::accepted::{Acceptance, Accepted};
 use crate::settings::options::Mode;
@@ -35,7 +36,7 @@ use crate::work::failure::{Cause, Failure};
 type Rule = fn(&PackageFacts<'_>, &PackageResult, &Criteria<'_>) -> Option<Reason>;
 
 /// The rules in their order of precedence, the weakest first. A later reason names the package's state, but the gravest outcome stays.
-const RULES: [Rule; 11] = [
+const RULES: [Rule; 12] = [
     local_archive,
     other_commit_under_tag,
     pinned_checksum,
@@ -47,6 +48,7 @@ const RULES: [Rule; 11] = [
     weaker_origin,
     malware,
     reference_problems,
+    missing_proof,
 ];
 
 /// The user's settings, as far as they decide about a package.
@@ -66,6 +68,8 @@ pub(crate) struct Decided<'a> {
     pub(crate) facts: &'a PackageFacts<'a>,
     pub(crate) decision: Decision,
     pub(crate) result: PackageResult,
+    /// The proof that the package is checked, or the first one that it lacks.
+    pub(crate) proof: Proof,
     /// The line of `.quorate-accepted` that accepts the finding, or would. `None` if a review cannot clear it.
     pub(crate) acceptance: Option<Acceptance>,
     /// Whether `--require rebuilt` was given, and the package is not verified.
@@ -108,10 +112,11 @@ pub(crate) fn decide<'a>(facts: &'a PackageFacts<'a>, criteria: &Criteria<'_>) -
         (Outcome::Violated, _) if !is_excused => Decision::Fail,
         (Outcome::NotEnoughEvidence, RowState::NotLookedAt | RowState::NotRead | RowState::Unknown) if !is_excused => Decision::Error,
         (Outcome::NotEnoughEvidence, _) if !is_excused => Decision::Hold,
-        (_, RowState::NotInstalled | RowState::Path | RowState::Private) => Decision::Skipped,
-        _ => Decision::Pass,
+        (Outcome::Ignored, _) | (_, RowState::NotInstalled | RowState::Path | RowState::Private) => Decision::Skipped,
+        // `missing_proof` has let the package through, or the user has excused it: by an acceptance, an option or its age.
+        (Outcome::Met | Outcome::Warning | Outcome::NotEnoughEvidence | Outcome::Violated, _) => Decision::Pass,
     };
-    Decided { facts, decision, result, acceptance, lacks_rebuild }
+    Decided { facts, decision, proof: proof_of(facts, &result), result, acceptance, lacks_rebuild }
 }
 
 impl Decided<'_> {
@@ -250,6 +255,32 @@ fn malware(facts: &PackageFacts<'_>, _: &PackageResult, _: &Criteria<'_>) -> Opt
 
 fn reference_problems(facts: &PackageFacts<'_>, _: &PackageResult, _: &Criteria<'_>) -> Option<Reason> {
     (!facts.problems.is_empty()).then(|| Reason::Reference(facts.problems.iter().map(|problem| problem.finding.clone()).collect()))
+}
+
+/// Holds a package against which nothing speaks, unless it is checked or one of the listed exceptions applies.
+fn missing_proof(facts: &PackageFacts<'_>, result: &PackageResult, criteria: &Criteria<'_>) -> Option<Reason> {
+    // These two commands ask what operators or a policy say, and not whether this machine has checked the package.
+    if result.outcome() != Outcome::Met || matches!(criteria.mode, Mode::Verdicts | Mode::StrictAudit) {
+        return None;
+    }
+    // Unchecked code waits for its cooldown. An action that is not pinned has none, because it would start again on each machine.
+    let may_be_unchecked = facts.is_action() || facts.cooldown.as_ref().is_some_and(|cooldown| cooldown.unchecked_since.is_some());
+    let has_grounds = match proof_of(facts, result) {
+        Ok(Checked { .. }) => true,
+        // The project's own patch is part of the change under review.
+        Err(MissingProof::InstalledBytes) if facts.entry().patched => {
+            may_be_unchecked || facts.files.iter().all(|file| file.proof().is_ok())
+        }
+        // A verdict can be about a hash that names no package.
+        Err(MissingProof::EveryFile) => facts.is_action() || result.state().is_verified(),
+        Err(MissingProof::OneReading | MissingProof::MemberOrigins) => may_be_unchecked,
+        Err(_) => false,
+    };
+    (!has_grounds).then_some(Reason::Unproven)
+}
+
+fn proof_of(facts: &PackageFacts<'_>, result: &PackageResult) -> Proof {
+    proof::of_package(result.state(), facts.entry(), facts.files.iter().map(CheckedFile::proof))
 }
 
 /// Returns whether the package fails or is skipped already.

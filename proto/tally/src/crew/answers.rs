@@ -3,7 +3,7 @@
 use std::collections::btree_map::Range;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use quorate_proto::result::RebuildResult;
+use quorate_proto::result::{RebuildResult, uncounted};
 use quorate_proto::verified::VerifiedStatement;
 use quorate_proto::{ArtifactId, Digest, FileName, NodeId, OperatorId, Purl};
 
@@ -74,7 +74,8 @@ impl Answers {
         if self.files.range(release.files()).next().is_none() {
             self.oldest_first.push_back(release);
         }
-        let says = (artifact.digest, result.outcome.reproduces());
+        // A build that does not count yet agrees with the match that follows it.
+        let says = (artifact.digest, result.outcome.reproduces() || uncounted::because(&result.assists).is_some());
         let first = self.files.entry((release, name_of(&artifact.slot.file))).or_insert_with(|| Agreement { says, words: Vec::new() });
         if objects(&result.outcome, result.account.as_deref()) || first.says != says {
             self.forget(release);

@@ -149,3 +149,16 @@ fn a_difference_calls_everybody_only_if_it_is_a_vote_against_the_file() {
         assert_eq!(answers.is_disputed(Release::of(&file.slot.package)), is_dissent);
     }
 }
+
+#[test]
+fn a_match_is_no_dissent_from_a_build_that_did_not_count_yet() {
+    let (file, member) = (artifact("click", "1.0", b"click"), Member::new(1));
+    let unverified = member.result(&file, quorate_tests::accounts::no_source(), member.position());
+    let doubt = quorate_proto::result::Assist { name: "uncounted-build".to_owned(), value: String::new(), reason: String::new() };
+    for (assists, disputes) in [(vec![doubt], 0), (Vec::new(), 1)] {
+        let mut answers = Answers::default();
+        answers.saw(&file, &quorate_proto::result::RebuildResult { assists, ..unverified.clone() });
+        answers.saw(&file, &member.result(&file, identical(&file), member.position()));
+        assert_eq!(answers.disputed().count(), disputes);
+    }
+}

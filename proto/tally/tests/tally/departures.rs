@@ -425,3 +425,12 @@ fn a_vouch_is_proposed_for_as_long_as_the_cooldown_holds_the_file() {
         assert_eq!([days - 1, days].map(is_proposed), [true, false], "{row}");
     }
 }
+
+#[test]
+fn a_verdict_names_version_16_for_a_verified_release_without_a_tag() {
+    let kind = DepartureKind::MissingTagOrProvenance;
+    let release = Release::changed("1.2.1", "RR", |result| found(result).track_record.as_mut().unwrap().departures[0].kind = kind);
+    assert_eq!(release.verdict(&[], 0).engine, "quorate-tally/16");
+    let earlier = quorate_tally::TallyVersion::V15.tally(&release.policy, &release.file, &release.results, at(0));
+    assert!(earlier.headline().unwrap().ends_with("in a way that only a newer Quorate knows"));
+}

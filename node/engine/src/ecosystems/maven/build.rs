@@ -48,7 +48,7 @@ pub(super) async fn fetch(context: &Context, listing: &Listing, build_dir: &Buil
     let mirror = format!("<mirror><id>recorded</id><mirrorOf>*</mirrorOf><url>http://127.0.0.1:{PORT}/</url></mirror>");
     std::fs::write(build_dir.tools().join("settings.xml"), format!("<settings><mirrors>{mirror}</mirrors></settings>"))?;
     build_dir.hand_over()?;
-    let proxy = Proxy::start(|recorder| proxy::routes(listing.repository.clone(), &listing.release, recorder))?;
+    let proxy = Proxy::start(|recorder| proxy::routes(listing.repository.clone(), plan.withheld.clone(), recorder))?;
     let finished = build_dir.run(task(plan, command(plan, REHEARSAL, 1, &[]), proxy.network(PORT))).await?;
     let mut inputs = Inputs::served(&proxy, build_dir, Phase::Fetch, &finished)?;
     // The key puts it first among the tools of a result.

@@ -1,5 +1,6 @@
 //! Decides how to run Maven, and what to try after a build that failed or differs.
 
+use std::collections::BTreeSet;
 use std::fmt;
 use std::path::{Path, PathBuf};
 
@@ -10,16 +11,18 @@ use quorate_inspect::release::Release;
 use quorate_inspect::source::{Candidate, LaidOut};
 use quorate_proto::result::{Assist, Outcome, Phase};
 use quorate_rules::packaging::maven::OTHER_JDK;
-use quorate_rules::packaging::maven::pom::{POM, POM_BYTES_MAX, Pom};
+use quorate_rules::packaging::maven::pom::{Coordinates, POM, POM_BYTES_MAX, Pom};
 use quorate_rules::packaging::maven::{MANIFEST, POM_WRITERS};
 use serde_json::json;
 
 use super::hints::Hints;
 use super::jdk::{Jdk, USUAL};
+use super::proxy::Withheld;
 use super::{Facts, Part};
 use crate::build_dir::{BuildError, Cause, Failure};
 use crate::ecosystem::{Context, Described, Tried, assist, refuse_environment};
 use crate::line_endings::converted;
+use crate::workflow::inside;
 
 /// The usual Maven, and the last one with the old defaults for plugins without a version.
 pub(super) const MAVEN: &str = "3.9.9";
@@ -67,6 +70,8 @@ pub struct Project {
     writes_pom: bool,
     /// The options in `.mvn/jvm.config`.
     options: Vec<String>,
+    /// The topmost POM and all modules below it.
+    modules: Vec<Coordinates>,
 }
 
 /// How a file is made.
@@ -98,6 +103,7 @@ pub struct Build {
     pub(super) umask: u32,
     pub(super) has_crlf: bool,
     pub(super) head: Option<Head>,
+    pub(super) withheld: Withheld,
     assists: Vec<Assist>,
 }
 
@@ -121,8 +127,28 @@ impl Project {
         }
         let options = tree::read(tree, root.join(".mvn/jvm.config"), POM_BYTES_MAX)?.unwrap_or_default();
         let options = String::from_utf8_lossy(&options).split_whitespace().map(str::to_owned).collect();
-        Ok(Self { pom: tree::read(tree, folder.join(POM), POM_BYTES_MAX)?, root, writes_pom, options })
+        let modules = modules_below(tree, &root)?;
+        Ok(Self { pom: tree::read(tree, folder.join(POM), POM_BYTES_MAX)?, root, writes_pom, options, modules })
     }
+
+    fn withheld(&self, release: &Release<Facts>) -> Withheld {
+        let own = &release.facts.listing.release;
+        // A module with a version of its own is released apart from this one. A version with a property is taken for the release's.
+        let is_sibling = |module: &&Coordinates| module.version == own.version || module.version.contains("${");
+        let siblings = self.modules.iter().filter(is_sibling).map(|module| module.at(&own.version));
+        Withheld { modules: siblings.chain([own.clone()]).collect(), cutoff: release.registry.published_at }
+    }
+}
+
+/// Lists the project in the folder `root` of a tree, and its modules at any depth.
+fn modules_below(tree: &Path, root: &Path) -> std::io::Result<Vec<Coordinates>> {
+    let (mut modules, mut open, mut seen) = (Vec::new(), vec![root.to_owned()], BTreeSet::new());
+    while let Some(folder) = open.pop() {
+        let Some(pom) = tree::read(tree, folder.join(POM), POM_BYTES_MAX)?.and_then(|text| Pom::parse(&text)) else { continue };
+        open.extend(pom.modules.iter().filter_map(|module| inside(&folder, module)).filter(|below| seen.insert(below.clone())));
+        modules.push(pom.own);
+    }
+    Ok(modules)
 }
 
 pub(super) fn next_attempt(tried: &[Tried<Attempt>], facts: &Facts) -> Option<Attempt> {
@@ -206,6 +232,7 @@ pub(super) async fn plan(
         umask,
         has_crlf,
         head: candidate.head(),
+        withheld: project.withheld(release),
     })))
 }
 

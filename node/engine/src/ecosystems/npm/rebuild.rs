@@ -16,7 +16,7 @@ use quorate_registries::cache::Cache;
 use serde_json::json;
 
 use crate::build_dir::{BuildDir, BuildError, Cause, Failure, OUT, SOURCE, TOOLS, Task, violations};
-use crate::ecosystem::assist;
+use crate::ecosystem::{LEFT_OUT_REQUIREMENTS, assist};
 use crate::ecosystems::npm::action;
 use crate::ecosystems::npm::fetch::KEPT;
 use crate::ecosystems::npm::fetch::own::LACKING;
@@ -107,7 +107,7 @@ async fn is_reordered(build_dir: &BuildDir, work: &Work) -> Result<bool, BuildEr
 
 fn lacking(build_dir: &BuildDir) -> Option<Assist> {
     let listed = tree::read(&build_dir.tools(), LACKING, 2048).ok()??;
-    Some(assist("left-out-requirements", String::from_utf8_lossy(&listed).trim(), "the lock file has them, and the registry does not"))
+    Some(assist(LEFT_OUT_REQUIREMENTS, String::from_utf8_lossy(&listed).trim(), "the lock file has them, and the registry does not"))
 }
 
 fn elsewhere(work: &Work, packed: &Path) -> Option<Assist> {

@@ -4,7 +4,7 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::ecosystem::assist;
+use crate::ecosystem::{WORKFLOW_COMMANDS, WORKFLOW_VARIABLES, assist};
 use crate::ecosystems::pypi::plan::{BuildPlan, Toolchain, checked_requirement, requirement};
 use crate::ecosystems::pypi::release::Target;
 use crate::workflow::{Command, Job, Publication, Step, Tool, Variables, Work};
@@ -100,11 +100,11 @@ impl Hints {
         let mut variables = self.variables.clone();
         variables.retain(|name, value| (is_all || is_switch(name, value, manifests)) && !plan.variables.contains_key(name));
         let pairs: Vec<_> = variables.iter().map(|(name, value)| format!("{name}={value}")).collect();
-        add("workflow-variables", pairs.join(" "), "the release workflow of the commit sets these variables for its build");
+        add(WORKFLOW_VARIABLES, pairs.join(" "), "the release workflow of the commit sets these variables for its build");
         plan.variables.extend(variables);
         if is_all {
             let texts: Vec<_> = self.scripts.iter().map(|script| script.text.trim()).collect();
-            add("workflow-commands", texts.join("; "), "the release workflow of the commit runs these commands before its build");
+            add(WORKFLOW_COMMANDS, texts.join("; "), "the release workflow of the commit runs these commands before its build");
             plan.scripts.clone_from(&self.scripts);
             plan.build.requires.extend(self.requirements.iter().cloned());
         }

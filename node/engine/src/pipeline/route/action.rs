@@ -11,23 +11,26 @@ use quorate_inspect::Inspection;
 use quorate_inspect::inspector::action::{ActionComparison, ActionRelease};
 use quorate_inspect::release::Release;
 use quorate_lockfile::actions::{MANIFEST_NAMES, UseTarget};
+use quorate_proto::Timestamp;
 use quorate_proto::action::BUILD_TYPE;
 use quorate_proto::order::way::BuildOverrides;
 use quorate_proto::provenance::ResourceDescriptor;
 use quorate_proto::result::{NotAttemptedReason, Outcome};
 use quorate_proto::track_record::DepartureKind;
 use quorate_rules::contents::file_kinds::file_name;
-use quorate_rules::judge::case::{Case, Signals, Weighing};
+use quorate_rules::judge::case::{Case, End, Signals, Weighing};
 use quorate_rules::judge::{Need, Ruling};
 use quorate_rules::report::draft::AccountDraft;
 
-use super::{Route, conclude, facts_of};
+use super::{Route, facts_of, finish, rule};
 use crate::build_dir::Failure;
 use crate::ecosystems::npm::bundle::{Bundle, BundleRequest};
 use crate::finding::Finding;
 use crate::pipeline::compared::offer_checks;
 use crate::pipeline::fallback::Trial;
 use crate::pipeline::record::{Record, bare};
+use crate::pipeline::uncounted::{self, Doubt};
+use crate::pipeline::waiting::WaitingMatch;
 use crate::pipeline::{Engine, Job, Progress, RebuildError, Step, now};
 use crate::rebuild::Built;
 use comparison::BundleComparison;
@@ -79,9 +82,9 @@ impl Engine {
         let obstacle = release.as_ref().and_then(|release| obstacle_to_build(release, &compared.case));
         let mut finding = match release.clone().filter(|release| refusal.is_none() && obstacle.is_none() && release.code.can_be_rebuilt()) {
             Some(release) => {
-                let ActionComparison { previous, case, draft, .. } = compared;
+                let ActionComparison { previous, case, draft, .. } = compared.clone();
                 let route = ActionRoute { engine: self, progress, subject, release, previous, case, draft, finding: None, rebuilt: None };
-                conclude(route, &mut record).await?
+                Box::pin(route.conclude(compared, &mut record)).await?
             }
             None => unbuilt(&subject, release.as_ref(), compared.without_build()?, &record),
         };
@@ -216,20 +219,51 @@ impl Route for ActionRoute<'_> {
 
     async fn draft(self, ruling: Ruling, _: &Outcome) -> Result<Option<AccountDraft>, RebuildError> {
         let mut draft = self.draft;
-        if let Some(Rebuilt { comparison, bundle }) = &self.rebuilt {
+        if self.rebuilt.is_some() || self.case.rebuild.is_some_and(|rebuild| rebuild.end == End::Match) {
+            let differing = self.rebuilt.as_ref().map_or(0, |rebuilt| rebuilt.comparison.differing.len());
             let unchecked = draft.members.unexplained + draft.members.unchanged;
             draft.members.unchanged = 0;
-            draft.members.unexplained = u32::try_from(comparison.differing.len()).unwrap_or(u32::MAX);
+            draft.members.unexplained = u32::try_from(differing).unwrap_or(u32::MAX);
             draft.members.rebuilt += unchecked.saturating_sub(draft.members.unexplained);
-            draft.report = comparison.report(bundle, ruling.conclusion.accuses());
+            let report = |rebuilt: Rebuilt| rebuilt.comparison.report(&rebuilt.bundle, ruling.conclusion.accuses());
+            draft.report = self.rebuilt.map(report).unwrap_or_default();
         }
         Ok(Some(draft))
     }
 }
 
-impl ActionRoute<'_> {
+impl<'a> ActionRoute<'a> {
+    /// Takes the action to its finding. If its rebuild does not count, that is the finding of its source comparison.
+    async fn conclude(mut self, compared: ActionComparison, record: &mut Record) -> Result<Finding, RebuildError> {
+        let ruling = Box::pin(rule(&mut self, record)).await?;
+        let built = self.finding.clone().filter(|built| built.outcome.rebuilt().is_some() && !ruling.is_finding(&self.case));
+        let Some(built) = built else { return Box::pin(finish(self, ruling, record)).await };
+        // A committer can state any time, but only an earlier one gets past this, and that makes more inputs young.
+        let first_seen = self.engine.cache().first_seen(self.subject.digest);
+        let released_at = self.release.candidate.time.map_or(first_seen, |time| Timestamp::from_unix_seconds(time).min(first_seen));
+        let unsettled = self.engine.unsettled_inputs(&built, released_at).await;
+        record.lap("inputs");
+        let doubts: Vec<_> = unsettled.into_iter().map(|input| input.doubt).chain(Doubt::of_lock_file(&built)).collect();
+        let waiting = self.waiting_match();
+        let finding = if doubts.is_empty() {
+            Box::pin(finish(self, ruling, record)).await?
+        } else {
+            uncounted::finding(unbuilt(&self.subject, Some(&self.release), compared.without_build()?, record), built.clone(), doubts)
+        };
+        waiting.update(&built, &finding);
+        Ok(finding)
+    }
+
+    fn waiting_match(&self) -> WaitingMatch<'a> {
+        WaitingMatch::of(self.engine.cache(), &self.subject, std::slice::from_ref(&self.release.candidate))
+    }
+
     /// Builds the release for the first time. Returns the weight of its differences, if it has any.
     async fn build(&mut self, record: &Record) -> Result<Option<Weighing>, RebuildError> {
+        if let Some(finding) = self.waiting_match().read(&self.subject) {
+            self.keep_finding(finding);
+            return Ok(None);
+        }
         self.progress.step(Step::Build, &format!("{}@{}", self.release.name, self.release.version));
         match self.engine.rebuild_bundle(&self.release, Sharing::Allowed).await? {
             Ok(rebuilt) => self.take(rebuilt, record)?,
@@ -248,19 +282,21 @@ impl ActionRoute<'_> {
         trial.take(bundle.inputs.clone());
         trial.assists.extend(bundle.assists.iter().cloned());
         trial.violations.extend(bundle.violations.iter().cloned());
-        let outcome = comparison.outcome(&self.release);
-        if let (Outcome::Identical { .. } | Outcome::Equivalent { .. }, Some(signals)) = (&outcome, &mut self.draft.track_record) {
-            // The sources explain a bundle that matches its rebuild.
-            signals.departures.retain(|signal| signal.kind != DepartureKind::NewWords);
-            self.case.track = Signals::of(Some(signals));
-        }
-        self.keep(with_outcome(trial, &self.subject, outcome), record);
+        self.keep(with_outcome(trial, &self.subject, comparison.outcome(&self.release)), record);
         self.rebuilt = Some(rebuilt);
         Ok(())
     }
 
     fn keep(&mut self, trial: Trial, record: &Record) {
-        let finding = record.finding_of(&self.subject, trial, &[], now());
+        self.keep_finding(record.finding_of(&self.subject, trial, &[], now()));
+    }
+
+    fn keep_finding(&mut self, finding: Finding) {
+        if let Some(signals) = self.draft.track_record.as_mut().filter(|_| finding.outcome.reproduces()) {
+            // The sources explain a bundle that matches its rebuild.
+            signals.departures.retain(|signal| signal.kind != DepartureKind::NewWords);
+            self.case.track = Signals::of(Some(signals));
+        }
         self.case.rebuild = Some(facts_of(&finding));
         self.finding = Some(finding);
     }

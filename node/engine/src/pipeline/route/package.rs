@@ -1,8 +1,10 @@
 //! The route of a package of PyPI, npm, cargo or Maven. One token is enough to upload it, so it is compared with its repository and
 //! its predecessors.
 
+mod commands;
 mod compiled;
 mod control;
+mod counting;
 mod git_history;
 mod predecessor;
 pub(super) mod programs;
@@ -11,6 +13,7 @@ mod shortfall;
 
 use std::path::Path;
 
+use futures::FutureExt as _;
 use quorate_inspect::comparison::SourceComparison;
 use quorate_inspect::comparison::account::{ONLY_INDEXED, Ruled};
 use quorate_inspect::comparison::observe::{Files, RiskSignals};
@@ -26,12 +29,13 @@ use quorate_rules::origins::FileOrigins;
 use quorate_rules::report::draft::AccountDraft;
 use quorate_rules::upgrade::checks::FileChecks;
 
-use super::{Route, Routed, conclude, facts_of};
+use super::{Route, Routed, facts_of};
 use crate::ecosystem::{Equipment, PackageEcosystem};
 use crate::finding::Finding;
 use crate::pipeline::compared::offer_checks;
 use crate::pipeline::fallback::{Sources, Target};
 use crate::pipeline::record::Record;
+use crate::pipeline::waiting::WaitingMatch;
 use crate::pipeline::{Engine, Job, RebuildError, Step};
 use control::Weighed;
 use programs::{OtherPrograms, Programs};
@@ -46,6 +50,8 @@ struct PackageRoute<'a, E: PackageEcosystem> {
     rebuild: Option<RebuildFacts>,
     /// The finding of the rebuild.
     built: Option<Finding>,
+    /// Whether that finding is a match of an earlier job.
+    is_recalled: bool,
     /// The rebuilt file, if it differs.
     rebuilt: Option<Contents>,
     /// What its build lacked.
@@ -70,21 +76,8 @@ impl<E: PackageEcosystem> Routed for E {
             None => Box::pin(engine.inspector.compare(target.ecosystem.artifact(target.release))).await?,
         };
         record.lap("account");
-        let route = PackageRoute {
-            engine,
-            target,
-            origins: comparison.origins.clone(),
-            comparison,
-            rebuild: None,
-            built: None,
-            rebuilt: None,
-            shortfall: None,
-            git_history: None,
-            weighed: None,
-            other_programs: None,
-            signals: None,
-        };
-        conclude(route, record).await
+        // A trait object keeps the type of the whole pipeline's future within the compiler's recursion limit.
+        counting::conclude(engine, target, comparison, record).boxed().await
     }
 
     async fn of_oversized(&self, engine: &Engine, job: &Job, finding: Finding) -> Result<Finding, RebuildError> {
@@ -173,9 +166,35 @@ impl<E: PackageEcosystem> Route for PackageRoute<'_, E> {
     }
 }
 
-impl<E: PackageEcosystem> PackageRoute<'_, E> {
+impl<'a, E: PackageEcosystem> PackageRoute<'a, E> {
+    fn new(engine: &'a Engine, target: &'a Target<'a, E>, comparison: SourceComparison) -> Self {
+        Self {
+            engine,
+            target,
+            origins: comparison.origins.clone(),
+            comparison,
+            rebuild: None,
+            built: None,
+            is_recalled: false,
+            rebuilt: None,
+            shortfall: None,
+            git_history: None,
+            weighed: None,
+            other_programs: None,
+            signals: None,
+        }
+    }
+
+    fn waiting_match(&self) -> WaitingMatch<'a> {
+        WaitingMatch::of(self.engine.cache(), self.target.release, &self.comparison.located.candidates)
+    }
+
     /// Compiles the file's Go programs if it consists of such, and otherwise builds it as its ecosystem does.
     async fn rebuild(&mut self, fallback: Fallback, record: &mut Record) -> Result<(), RebuildError> {
+        if let Some(finding) = self.target.deferral.is_none().then(|| self.waiting_match().read(self.target.release)).flatten() {
+            self.is_recalled = true;
+            return self.take(finding).await;
+        }
         match Box::pin(self.compile_programs(record)).await? {
             None => {
                 let finding = Box::pin(self.build(fallback, record)).await?;

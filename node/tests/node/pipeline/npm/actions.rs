@@ -1,12 +1,14 @@
 //! Rebuilds GitHub Actions whose bundle consists of a locked dependency and a source file.
 
+use std::time::Duration;
+
 use quorate_node::attest::{Finding, Place};
 use quorate_node::ecosystem::ToolchainUse;
 use quorate_node::pipeline::{Engine, Job, Silent};
 use quorate_proto::account::{Conclusion, Effect, Report};
 use quorate_proto::certificate::{NodeCertificate, VerifiedCertificate};
 use quorate_proto::feed::FeedPosition;
-use quorate_proto::result::Outcome;
+use quorate_proto::result::{Outcome, uncounted};
 use quorate_proto::verified::VerifiedStatement;
 use quorate_proto::{Digest, SecretKey, Timestamp};
 use quorate_registries::npm::default_registry;
@@ -14,7 +16,7 @@ use quorate_tests::actions::{ActionHost, ActionRepository, PAYLOAD};
 use serde_json::json;
 
 use super::publisher::registry_and_beyond;
-use super::{AFTER, Bench, Counted, Listed, helper, registry};
+use super::{AFTER, Bench, Counted, helper, registry};
 
 const BUILD: &str = "const fs = require('fs'); fs.mkdirSync('dist', { recursive: true });
 const parts = ['node_modules/helper/index.js', 'src/index.js'].map((path) => fs.readFileSync(path, 'utf8'));
@@ -32,10 +34,13 @@ struct Project {
 
 impl Project {
     async fn new() -> Self {
+        Self::with_dependency_from(AFTER).await
+    }
+
+    async fn with_dependency_from(time: &'static str) -> Self {
         let host = ActionHost::new();
         let repository = host.bundled("acme/greet");
-        // The registry's date is later than the commit's, and must not hide a locked version.
-        let helper = Listed { time: "2099-01-01T00:00:00Z", ..helper("1.0.0", AFTER) };
+        let helper = helper("1.0.0", time);
         let root = json!({ "dependencies": { "helper": "^1.0.0" } });
         let manifest = json!({ "dependencies": root["dependencies"], "scripts": { "build": "node build.js", "test": "exit 1" } });
         let resolved = "https://registry.example/helper/-/helper-1.0.0.tgz";
@@ -117,6 +122,21 @@ async fn an_honest_bundle_needs_a_build_and_its_provenance_lists_the_locked_pack
     assert_eq!(finding.package.to_string(), "pkg:github/acme/greet@v2.0.0");
     assert!(dependencies(&finding).contains(&"pkg:npm/helper@1.0.0"), "{:?}", dependencies(&finding));
     assert_eq!(finding.account.unwrap().changes, []);
+}
+
+#[tokio::test]
+async fn a_bundle_with_a_young_dependency_is_verified_once_that_has_settled() {
+    // The registry's date is later than the commit's. It must not hide a locked version, nor delay the action for ever.
+    let project = Project::with_dependency_from("2099-01-01T00:00:00Z").await;
+    let waiting = project.rebuild("acme/greet@v2").await;
+    assert_ends(&waiting, "source-unavailable", Conclusion::NotRebuilt);
+    assert!(uncounted::because(&waiting.assists).unwrap().starts_with("its build used helper 1.0.0, which is held"));
+
+    let later = Engine::new(project.bench.config.clone()).unwrap().judging_inputs_at_age(Some(Duration::from_hours(15 * 24)));
+    let counted = later.rebuild(&Job::of("pkg:github/acme/greet@v2".parse().unwrap()), &Silent).await.unwrap();
+    assert_ends(&counted, "identical", Conclusion::NoObjection);
+    assert_eq!(counted.account.unwrap().members.unexplained, 0);
+    assert_eq!(counted.provenance.unwrap().predicate.run_details, waiting.provenance.unwrap().predicate.run_details, "the same build");
 }
 
 #[tokio::test]

@@ -266,7 +266,8 @@ impl<'a> Package<'a> {
 
     async fn source_facts(&self, releases: &[PreviousRelease], previous: &Reference) -> Result<SourceFacts, InspectError> {
         let comparison = self.comparison;
-        let has_changed_code = self.with_upload(|upload| upload.has_changed_code(previous));
+        // The signals about the source ask what the release would have without its rebuild.
+        let has_changed_code = self.with_upload(|upload| Upload { backing: Backing::Commit, ..upload }.has_changed_code(previous));
         let is_tagged = comparison.located.candidates.iter().any(|own| own.source.reference.is_some());
         Ok(SourceFacts {
             source_status: comparison.status,

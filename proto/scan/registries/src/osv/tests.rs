@@ -160,3 +160,11 @@ async fn a_silent_server_reaches_the_time_limit() {
     let answer = client_of(&listener).malware(&releases(&["npm/worm@1.0.0"]), Duration::from_millis(100)).await;
     assert!(matches!(answer.error, Some(OsvError::TimedOut(_))), "{answer:?}");
 }
+
+#[test]
+fn without_direct_access_only_a_named_server_is_asked() {
+    assert_eq!(server("", true), Some(PUBLIC_SERVER));
+    assert_eq!(server("", false), None);
+    assert_eq!(server("OFF", true), None);
+    assert_eq!(server("http://127.0.0.1:1", false), Some("http://127.0.0.1:1"));
+}

@@ -69,6 +69,8 @@ impl Reason {
             Self::OtherCommitUnderTag => "the operators checked another commit under this version, so its tag has moved".to_owned(),
             // The row puts these problems first, even before the words about a cooldown.
             Self::Reference(_) => earlier.to_owned(),
+
+            Self::Unproven => format!("the scan cannot show that the files which would be installed were checked; {earlier}"),
         }
     }
 }

@@ -14,7 +14,7 @@ use super::attach;
 use crate::judge::Ruling;
 
 /// The evidence for an [`Account`], without a conclusion. The code that collects evidence fills this in, and only the judge concludes.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct AccountDraft {
     /// The URL of the repository that the package's older releases name.
     pub repository: Option<String>,

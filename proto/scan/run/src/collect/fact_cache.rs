@@ -22,7 +22,6 @@ use quorate_tally::TallyVersion;
 use serde::{Deserialize, Serialize};
 
 use super::findings::{CheckedRelease, Evidence, Method};
-use crate::clock::first_seen;
 use crate::select::files::ChosenFile;
 use crate::select::project::Project;
 use crate::settings::sources::SourceOptions;
@@ -148,7 +147,7 @@ impl FactCache {
     }
 
     fn is_valid(&self, facts: &FileFacts, now: Timestamp) -> bool {
-        let public_since = facts.registry.published_at.unwrap_or_else(|| first_seen(&self.cache, facts.artifact.digest));
+        let public_since = facts.registry.published_at.unwrap_or_else(|| self.cache.first_seen(facts.artifact.digest));
         let was_settled = public_since.plus(self.longest_cooldown) < facts.inspected_at;
         facts.lifetime(was_settled).is_some_and(|lifetime| Currency::Within(lifetime).allows(facts.inspected_at, now))
     }
@@ -216,6 +215,7 @@ impl FileFacts {
             report: self.report.clone(),
             differences: self.differences.clone(),
             inconclusive_because: None,
+            uncounted_because: None,
             method: Method::Comparison,
         }
     }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use quorate_inspect::Inspection;
 use quorate_lockfile::target::Names;
 use quorate_proto::account::{Account, Report};
-use quorate_proto::result::{Outcome, RebuildResult, SignatureState, Source};
+use quorate_proto::result::{Outcome, RebuildResult, SignatureState, Source, uncounted};
 use quorate_proto::track_record::Departure;
 use quorate_proto::{Digest, Purl};
 use quorate_tally::Disposition;
@@ -69,6 +69,9 @@ pub struct Evidence {
     pub(crate) differences: Option<String>,
     /// Why the differences between an action's bundle and its rebuild are no finding.
     pub(crate) inconclusive_because: Option<String>,
+    /// Why a rebuild has neither verified nor cleared the file, although it gave a package.
+    #[serde(default)]
+    pub(crate) uncounted_because: Option<String>,
     pub(crate) method: Method,
 }
 
@@ -121,6 +124,10 @@ impl CheckedFile {
         self.evidence.as_ref()?.account.as_ref()
     }
 
+    pub(crate) fn uncounted_because(&self) -> Option<&str> {
+        self.evidence.as_ref()?.uncounted_because.as_deref()
+    }
+
     /// Returns the risk signals that count.
     pub(crate) fn signals(&self) -> &[Departure] {
         self.evidence.as_ref().filter(|_| self.conclusion.details.departure.is_some()).map_or(&[], Evidence::signals)
@@ -144,14 +151,23 @@ impl Evidence {
     /// Takes the evidence from a source comparison.
     pub(crate) fn of(inspection: &Inspection) -> Self {
         let Inspection { outcome, source, account, report, differences, .. } = inspection.clone();
-        let method = Method::Comparison;
-        Self { outcome, source, account, report: text(report), differences: text(differences), inconclusive_because: None, method }
+        Self {
+            outcome,
+            source,
+            account,
+            report: text(report),
+            differences: text(differences),
+            inconclusive_because: None,
+            uncounted_because: None,
+            method: Method::Comparison,
+        }
     }
 
     /// Takes the evidence from the result of a rebuild and its two evidence files.
     pub fn of_result(result: RebuildResult, report: Option<Vec<u8>>, differences: Option<Vec<u8>>) -> Self {
         Self {
             inconclusive_because: inconclusive_because(&result).map(str::to_owned),
+            uncounted_because: uncounted::because(&result.assists).map(str::to_owned),
             outcome: result.outcome,
             source: result.source,
             account: result.account.map(|account| *account),

@@ -18,7 +18,7 @@ use super::findings::{CheckedFile, CheckedRelease, Findings, conclusions, merged
 use super::network::Network;
 use super::network::lookup::NetworkLookup;
 use super::{action_clock, pins};
-use crate::clock::{first_seen, now};
+use crate::clock::now;
 use crate::select::project::{Packages, Project, by_package, is_lower};
 use crate::settings::options::Mode;
 
@@ -163,7 +163,7 @@ impl KnownProject {
         let conclusion = &file.conclusion;
         let stated = conclusion.details.public_since.or(conclusion.published.map(|time| time.min(now())));
         let of_action = file.is_action().then(|| self.action_known_since(file.digest(), cache));
-        let public_since = stated.into_iter().chain(of_action).min().unwrap_or_else(|| first_seen(cache, file.digest()));
+        let public_since = stated.into_iter().chain(of_action).min().unwrap_or_else(|| cache.first_seen(file.digest()));
         let changes = file.code.as_ref().and_then(|code| code.changes.as_ref());
         let unchecked_since = changes.and_then(|changes| changes.unchecked_since).map_or(public_since, |time| time.min(public_since));
 
@@ -204,7 +204,7 @@ impl KnownProject {
     }
 
     fn action_known_since(&self, digest: Digest, cache: &Cache) -> Timestamp {
-        self.known_since.get(&digest).copied().into_iter().fold(first_seen(cache, digest), Timestamp::min)
+        self.known_since.get(&digest).copied().into_iter().fold(cache.first_seen(digest), Timestamp::min)
     }
 }
 

@@ -11,6 +11,7 @@ use quorate_lockfile::project::Item;
 use quorate_proto::result::Outcome;
 use quorate_proto::{Digest, Purl};
 use quorate_registries::cache::Cache;
+use quorate_tally::advisories::Notice;
 use quorate_tally::{Disposition, Policy, State};
 use serde::{Deserialize, Serialize};
 
@@ -51,6 +52,9 @@ pub struct RebuildList {
     policy: Option<String>,
     /// The envelopes of the signed approvals.
     vouches: Vec<String>,
+    /// The signed advisories, which may be about the inputs of a build.
+    #[serde(default)]
+    advisories: Vec<Notice>,
 }
 
 /// The files of one release that are to be rebuilt.
@@ -88,6 +92,7 @@ impl RebuildRequest<'_> {
             audit_arguments: audit_arguments(project, paths),
             policy: project.advice.policy_file.as_ref().map(|(_, text)| text.clone()),
             vouches: project.advice.vouches.iter().map(|vouch| String::from_utf8_lossy(vouch.bytes()).into_owned()).collect(),
+            advisories: project.advice.advisories.signed().cloned().collect(),
         }
     }
 
@@ -115,11 +120,12 @@ impl RebuildRequest<'_> {
 }
 
 impl RebuildList {
-    /// Returns the user's policy and signed approvals.
+    /// Returns the user's policy, and the signed approvals and advisories.
     pub fn advice(&self) -> anyhow::Result<Advice> {
         let policy = self.policy.as_deref().map(Policy::parse).transpose().context("reading the policy")?;
         let mut advice = Advice::of(policy.unwrap_or_else(Policy::without_operators));
         advice.set_vouches(&self.vouches);
+        advice.advisories = Arc::new(self.advisories.iter().cloned().collect());
         Ok(advice)
     }
 }
@@ -157,9 +163,14 @@ pub(super) fn combine(compared: &mut CheckedRelease, rebuilt: CheckedRelease) {
 
 /// Returns the result of a file's rebuild, if that replaces the source comparison.
 ///
-/// A build that produced no package clears nothing, because an attacker can make a build fail.
+/// A build that produced no package clears nothing, because an attacker can make a build fail. A build that does not count only adds
+/// its reason to the comparison.
 fn replacing(mut rebuilt: CheckedFile, compared: Option<&CheckedFile>) -> Option<CheckedFile> {
     let evidence = rebuilt.evidence.as_ref()?;
+    if let Some((own, reason)) = compared.filter(|file| file.evidence.is_some()).zip(evidence.uncounted_because.clone()) {
+        let evidence = own.evidence.clone().map(|own| Evidence { uncounted_because: Some(reason), ..own });
+        return Some(CheckedFile { evidence, ..own.clone() });
+    }
     let gravity = |evidence: &Evidence| evidence.account.as_ref().map(|account| (account.conclusion.accuses(), account.departure()));
     let is_milder = compared.and_then(|file| file.evidence.as_ref()).is_some_and(|compared| gravity(evidence) < gravity(compared));
     if is_milder && evidence.outcome.rebuilt().is_none() {

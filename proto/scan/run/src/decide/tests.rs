@@ -1,8 +1,10 @@
 //! The order of precedence, as a table. Each row lists the facts about one package, and the decision and state that follow.
 #![expect(clippy::unwrap_used, reason = "tests")]
 
+use std::sync::Arc;
 use std::time::Duration;
 
+use quorate_inspect::inspector::changes::FileOrigin;
 use quorate_lockfile::project::Item;
 use quorate_lockfile::target::Choice;
 use quorate_lockfile::{Entry, PrivateScopes, Source};
@@ -18,8 +20,9 @@ use quorate_tally::policy::GateRules;
 use quorate_tally::{Disposition, Policy, State};
 
 use super::*;
+use crate::collect::code::CheckedCode;
 use crate::collect::network::Flag;
-use Fact::*;
+use Fact::{Checked, *};
 
 const DAY: Duration = Duration::from_hours(24);
 
@@ -28,6 +31,8 @@ enum Fact {
     /// The package's file has this result. Without one of these, it has none.
     Checked,
     Unchecked,
+    /// Nothing speaks against the file, but nobody knows where its code comes from, and it has no cooldown.
+    Unproven,
     RiskSignal,
     Downgrade,
     Suspect,
@@ -59,6 +64,8 @@ const TABLE: &[(&[Fact], Decision, &str)] = &[
     // One fact at a time.
     (&[Checked], Pass, "unverified"),
     (&[Unchecked], Hold, "unverified"),
+    (&[Unproven], Hold, "unverified"),
+    (&[Unproven, Old], Hold, "unverified"),
     (&[RiskSignal], Hold, "unverified"),
     (&[Downgrade], Hold, "unverified"),
     (&[Suspect], Fail, "suspect"),
@@ -190,7 +197,7 @@ fn item(facts: &[Fact]) -> Item {
 
 fn conclusion(entry: &Entry, fact: Fact) -> Option<Conclusion> {
     let (state, disposition, departure) = match fact {
-        Checked | Unchecked => (State::Unverified, Disposition::Met, None),
+        Checked | Unchecked | Unproven => (State::Unverified, Disposition::Met, None),
         RiskSignal => (State::Unverified, Disposition::Met, Some(Weight::Notable)),
         Downgrade => (State::Unverified, Disposition::NotEnoughEvidence, Some(Weight::Downgraded)),
         Suspect => (State::Suspect, Disposition::Violated, None),
@@ -233,6 +240,8 @@ fn package_facts<'a>(item: &'a Item, facts: &[Fact]) -> PackageFacts<'a> {
         }
     }
     package.cooldown = Some(cooldown).filter(|_| !known.is_empty());
-    package.files = known.into_iter().map(CheckedFile::of_others).collect();
+    let is_of_commit = !facts.contains(&Unchecked) && !facts.contains(&Unproven);
+    let code = is_of_commit.then(|| Arc::new(CheckedCode::of_origin(FileOrigin::Commit)));
+    package.files = known.into_iter().map(|file| CheckedFile { code: code.clone(), ..CheckedFile::of_others(file) }).collect();
     package
 }

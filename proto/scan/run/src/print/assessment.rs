@@ -9,7 +9,6 @@ use quorate_tally::State;
 
 use super::{files, next_steps, sentences};
 use crate::collect::findings::CheckedFile;
-use crate::collect::proof;
 use crate::decide::Decided;
 use crate::select::project::Project;
 use crate::settings::accepted::{self, Acceptance};
@@ -25,8 +24,7 @@ pub(super) fn of(decided: &Decided<'_>, project: &Project, baseline: Option<&Pat
     let worst = worst.filter(|_| matches!(result.state(), RowState::Verdict(_)));
     assessment.evidence = worst.map(evidence);
     assessment.unchecked_kind = worst.filter(|file| evidence(file) == CodeEvidence::Unchecked).and_then(unchecked_kind);
-    let proof = proof::of_package(result.state(), facts.entry(), facts.files.iter().map(CheckedFile::proof));
-    assessment.missing_proof = proof.err().filter(|_| decided.decision != Decision::Skipped);
+    assessment.missing_proof = decided.proof.err().filter(|_| decided.decision != Decision::Skipped);
     if assessment.missing_proof.is_some() {
         assessment.evidence = assessment.evidence.map(|evidence| evidence.max(CodeEvidence::Unchecked));
     }
@@ -100,6 +98,9 @@ fn evidence(file: &CheckedFile) -> CodeEvidence {
 fn unchecked_kind(file: &CheckedFile) -> Option<&'static str> {
     if file.evidence.as_ref().is_some_and(|evidence| evidence.inconclusive_because.is_some()) {
         return Some("differs from its rebuild");
+    }
+    if file.uncounted_because().is_some() {
+        return Some("rebuild does not count");
     }
     let code = file.code.as_ref()?;
     match code.worst {

@@ -138,6 +138,9 @@ fn end_of_hold(decided: &Decided<'_>, file: Option<&CheckedFile>) -> String {
 
 fn could_be_rebuilt(file: &CheckedFile) -> bool {
     let is_unbuilt = |evidence: &Evidence| evidence.outcome == Built::NotAttempted { reason: NotAttemptedReason::UnsupportedKind };
+    if file.uncounted_because().is_some() {
+        return false;
+    }
     let has_recipe = file.code.as_ref().is_none_or(|code| !code.has_generated_manifest && code.action_doubt.is_none());
     has_recipe && file.evidence.as_ref().is_some_and(is_unbuilt) && file.account().is_some_and(|account| account.commit.is_some())
 }

@@ -46,7 +46,8 @@ pub(super) fn explanation(decided: &Decided<'_>, file: Option<&CheckedFile>) -> 
         let artifact = &file.conclusion.artifact;
         let elsewhere =
             Prose::new("The file ").quoting(artifact.slot.file.to_string()).then(" is not installed here, but blocks its release.");
-        return decided.facts.not_installed.contains(&artifact.digest).then_some(elsewhere).into_iter().chain([accusation]).collect();
+        let elsewhere = decided.facts.not_installed.contains(&artifact.digest).then_some(elsewhere);
+        return elsewhere.into_iter().chain([accusation]).chain(of_uncounted_rebuild(file)).collect();
     }
     if has_unexplained_bundle(file) && decided.result.details.departure != Some(Weight::Downgraded) {
         return vec![Prose::new(UNEXPLAINED_BUNDLE)];
@@ -59,7 +60,7 @@ pub(super) fn explanation(decided: &Decided<'_>, file: Option<&CheckedFile>) -> 
         Some(Clause::Undecided) if decided.lacks_rebuild && file.evidence.is_some() => {
             vec![Prose::new("This scan has no rebuild that verifies it.")]
         }
-        _ => return as_stated(),
+        _ => return as_stated().into_iter().chain(of_uncounted_rebuild(file)).collect(),
     };
     paragraphs.extend(of_rebuild(decided, file));
     paragraphs
@@ -78,7 +79,12 @@ pub(super) fn of_rebuild(decided: &Decided<'_>, file: &CheckedFile) -> Option<Pr
         return Some(text.quoting(cause).then("."));
     }
     let was_built = file.evidence.as_ref().is_some_and(is_unsuccessful_build);
-    was_built.then(|| Prose::new("The rebuild did not verify it: ").quoting(sentence_of(decided.result.reasons())))
+    let failed = was_built.then(|| Prose::new("The rebuild did not verify it: ").quoting(sentence_of(decided.result.reasons())));
+    failed.or_else(|| of_uncounted_rebuild(file))
+}
+
+fn of_uncounted_rebuild(file: &CheckedFile) -> Option<Prose> {
+    Some(Prose::new("Its rebuild does not count, because ").quoting(file.uncounted_because()?).then("."))
 }
 
 /// Returns one sentence for each kind of risk signal.

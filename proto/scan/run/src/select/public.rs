@@ -2,7 +2,7 @@
 
 use quorate_lockfile::Entry;
 use quorate_proto::{PackageType, Purl};
-use quorate_registries::{go, npm};
+use quorate_registries::{go, private};
 
 use super::project::Packages;
 
@@ -14,12 +14,8 @@ pub(crate) fn is_public(entry: &Entry) -> bool {
 pub async fn public_releases(packages: Packages) -> Vec<Purl> {
     let has_modules = packages.keys().any(|package| package.kind() == Some(PackageType::Golang));
     let go_settings = if has_modules { go::Settings::of_this_machine().await } else { go::Settings::default() };
-    let is_public_here = |package: &Purl| match package.kind() {
-        _ if package.qualifier("repository_url").is_some() => false,
-        Some(PackageType::Golang) => !go_settings.is_private(&package.path()),
-        Some(PackageType::Npm) => !npm::SCOPES.contains_key(package.namespace().trim_start_matches('@')),
-        Some(PackageType::Pypi | PackageType::Cargo | PackageType::Maven | PackageType::Deb) | None => true,
-    };
+    let is_private_module = |package: &Purl| package.kind() == Some(PackageType::Golang) && go_settings.is_private(&package.path());
+    let is_public_here = |package: &Purl| !private::has_other_registry(package) && !is_private_module(package);
     let public = packages.into_iter().filter(|(package, entries)| is_public_here(package) && entries.iter().any(is_public));
     public.map(|(package, _)| package).collect()
 }

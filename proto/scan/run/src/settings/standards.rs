@@ -102,7 +102,7 @@ impl Standards {
         let tolerance = self.options.tolerance(&self.rules);
         let with_cooldowns = tolerance.with_cooldowns(&self.cooldowns).with_cooldown_min(self.cooldown_min);
         match self.mode {
-            Mode::Scan => with_cooldowns.allowing_unverified().holding_too_different(),
+            Mode::Scan => with_cooldowns.for_scan(),
             Mode::Audit => with_cooldowns.allowing_unverified(),
             Mode::StrictScan | Mode::StrictAudit => with_cooldowns,
             Mode::Verdicts => tolerance.with_cooldowns_of(&self.policy),

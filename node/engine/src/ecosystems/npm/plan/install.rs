@@ -11,7 +11,7 @@ use super::packer::{self, Packer};
 use super::recipe::Recipe;
 use super::scripts::{self, Owner, Step};
 use super::{Context, Setup, View, checks};
-use crate::ecosystem::assist;
+use crate::ecosystem::{LEFT_OUT_REQUIREMENTS, UNUSED_LOCK, assist};
 use crate::ecosystems::npm::source::Project;
 use crate::ecosystems::npm::source::lock::{Choices, Lock, LockKind, Pins};
 
@@ -174,11 +174,7 @@ pub(super) fn by_npm(project: &Project, folder: &Path, steps: &[Step], context: 
         [Some(&project.manifest), project.workspace.as_ref()].into_iter().flatten().flat_map(scripts::addressed).collect();
     if !addressed.is_empty() && !steps.is_empty() {
         let names = addressed.into_iter().take(ADDRESSED_MAX).collect::<Vec<_>>().join(" ");
-        assists.push(assist(
-            "left-out-requirements",
-            &names,
-            "they come from addresses outside of the registry, which a build cannot reach",
-        ));
+        assists.push(assist(LEFT_OUT_REQUIREMENTS, &names, "they come from addresses outside of the registry, which a build cannot reach"));
     }
     let by = installed_by(project, view, assists);
     let pins = project.lock.as_ref().map(|lock| lock.pins.clone()).unwrap_or_default();
@@ -223,7 +219,7 @@ fn installed_by(project: &Project, view: View, assists: &mut Vec<Assist>) -> Ins
     let file = lock.kind.file();
     let fits_npm = lock.kind.is_npms() && project.is_locked();
     if view == View::Unlocked || (fits_npm && !matches!(view, View::AsOfPublication | View::Ordered)) {
-        assists.push(assist("unused-lock", file, "npm could not install from it, so the date determines the versions"));
+        assists.push(assist(UNUSED_LOCK, file, "npm could not install from it, so the date determines the versions"));
         InstalledBy::Time
     } else if fits_npm {
         InstalledBy::Lock

@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use quorate_proto::result::{Assist, is_commit};
 
 use super::scripts;
-use crate::ecosystem::assist;
+use crate::ecosystem::{WORKFLOW_ACTION, WORKFLOW_COMMANDS, WORKFLOW_VARIABLES, assist};
 use crate::workflow::{Command, Job, Publication, Step, Variables, Work};
 
 /// Most steps that are run.
@@ -121,14 +121,14 @@ impl Recipe {
             let name = match chore {
                 Chore::Script { variables, .. } => {
                     all.extend(variables.clone());
-                    "workflow-commands"
+                    WORKFLOW_COMMANDS
                 }
-                Chore::Action(_) => "workflow-action",
+                Chore::Action(_) => WORKFLOW_ACTION,
             };
             assists.push(assist(name, &chore.to_string(), &format!("{file} runs it before it publishes")));
         }
         let set: Vec<_> = all.iter().map(|(name, value)| format!("{name}={value}")).collect();
-        assists.extend((!set.is_empty()).then(|| assist("workflow-variables", &set.join(" "), &format!("{file} sets them"))));
+        assists.extend((!set.is_empty()).then(|| assist(WORKFLOW_VARIABLES, &set.join(" "), &format!("{file} sets them"))));
         assists
     }
 }

@@ -13,7 +13,7 @@ use super::call::Call;
 use super::options::{Options, Unknown};
 use super::tags::Tags;
 use crate::build_dir::clip;
-use crate::ecosystem::{UNCERTAIN_SETTINGS, assist};
+use crate::ecosystem::{UNCERTAIN_SETTINGS, WORKFLOW_COMMANDS, WORKFLOW_VARIABLES, assist};
 use crate::ecosystems::pypi::hints::Script;
 use crate::ecosystems::pypi::plan::BuildPlan;
 use crate::workflow::{Texts, Variables, may_be_hint};
@@ -131,9 +131,9 @@ impl Setup {
         let settings: Vec<_> = self.settings.iter().map(|(name, values)| format!("{name}={}", values.join(","))).collect();
         let commands: Vec<_> = self.commands.iter().chain(&self.repair).map(String::as_str).collect();
         for (name, value, reason) in [
-            ("workflow-variables", pairs.join(" "), "cibuildwheel's settings in the commit have these variables"),
+            (WORKFLOW_VARIABLES, pairs.join(" "), "cibuildwheel's settings in the commit have these variables"),
             ("build-option", settings.join(" "), "cibuildwheel's settings in the commit give these options to the backend"),
-            ("workflow-commands", commands.join("; "), "cibuildwheel's settings in the commit have these commands"),
+            (WORKFLOW_COMMANDS, commands.join("; "), "cibuildwheel's settings in the commit have these commands"),
             (UNCERTAIN_SETTINGS, self.doubts.join("; "), "the build may not be the publisher's"),
         ] {
             plan.assists.extend((!value.is_empty()).then(|| assist(name, &shortened(&value), reason)));

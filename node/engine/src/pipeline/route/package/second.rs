@@ -17,7 +17,8 @@ impl<E: PackageEcosystem> PackageRoute<'_, E> {
         let of_control = weighed.control.and_then(|control| self.comparison.previous[control.predecessor].published_at);
         let mut others = Vec::new();
         for tools_until in of_control.map(Some).into_iter().chain([None]) {
-            let Some(finding) = Box::pin(self.build_with_tools(tools_until, record)).await? else { continue };
+            let reason = "the publisher still had the tools of the previous release";
+            let Some(finding) = Box::pin(self.build_with_tools(tools_until, reason, record)).await? else { continue };
             if finding.outcome.reproduces() {
                 (self.weighed, self.rebuilt) = (None, None);
                 return self.take(finding).await;
@@ -31,7 +32,14 @@ impl<E: PackageEcosystem> PackageRoute<'_, E> {
     }
 
     /// Builds the release's commit with the tools that the registry had at a time; by default, at the upload.
-    async fn build_with_tools(&self, until: Option<Timestamp>, record: &mut Record) -> Result<Option<Finding>, RebuildError> {
+    ///
+    /// `reason` says in the result why that time was chosen.
+    pub(super) async fn build_with_tools(
+        &self,
+        until: Option<Timestamp>,
+        reason: &str,
+        record: &mut Record,
+    ) -> Result<Option<Finding>, RebuildError> {
         let Target { ecosystem, release, .. } = *self.target;
         let job = Job { file: Some(release.file.clone()), artifact_path: Some(release.path.clone()), ..Job::of(release.package.clone()) };
         let Found::Release(mut again, _) = self.engine.look_up(ecosystem, &job, record).await? else { return Ok(None) };
@@ -42,7 +50,6 @@ impl<E: PackageEcosystem> PackageRoute<'_, E> {
         let target = Target { release: &again, ..*self.target };
         let mut finding = self.engine.search(&target, Sources { first: Some(Ok(candidates)), fallbacks: &[] }, record).await?;
         finding.registry = release.registry.clone();
-        let reason = "the publisher still had the tools of the previous release";
         finding.assists.extend(until.map(|until| assist("tools-until", &until.to_string(), reason)));
         Ok(finding.source.as_ref().is_some_and(|source| source.kind == SourceKind::Git).then_some(finding))
     }

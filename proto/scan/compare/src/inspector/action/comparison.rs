@@ -31,7 +31,7 @@ const EARLIER_MAX: usize = 3;
 const RECENT_MAX: usize = 16;
 
 /// Everything that is known about an action's release before the judge is asked.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct ActionComparison {
     /// The action at its commit, under its canonical version.

@@ -1,6 +1,6 @@
 //! Compares how a release and its previous releases are linked to their repository. SPEC risk-signals: Trust downgrades.
 
-use quorate_proto::track_record::{Departure, DepartureKind, Weight};
+use quorate_proto::track_record::{Departure, DepartureKind, MISSING_TAG, Weight};
 
 use super::{Backing, ReleaseComparison, weight};
 use crate::judge::source_status::{CommitMatch, RepositoryStatus, SourceStatus};
@@ -45,10 +45,11 @@ pub enum Prereleases {
 impl ReleaseComparison<'_> {
     /// Returns the signals about how the release is linked to its repository, such as a missing commit, tag or provenance.
     ///
-    /// The previous release must have a commit. Returns no signals if a rebuild has verified this release.
+    /// The previous release must have a commit. A matching rebuild does not show that the maintainers made the release, so it only
+    /// weakens these signals.
     pub(super) fn of_source(&self, facts: SourceFacts) -> Vec<Departure> {
         if self.backing == Backing::Rebuild {
-            return Vec::new();
+            return Self { backing: Backing::Commit, ..*self }.of_source(facts).into_iter().filter_map(after_match).collect();
         }
         let has_changed_code = self.has_changed_code();
         let is_versioned = facts.source_status.commit_match() == Some(CommitMatch::Versioned);
@@ -96,5 +97,16 @@ impl ReleaseComparison<'_> {
         let tree = self.evidence.tree;
         let code = self.evidence.published.members.iter().filter(|member| member.is_code() && !self.nearest.has(member));
         code.filter(|member| !tree.has_content(member)).any(|member| member.blobs.iter().any(|blob| tree.elsewhere.contains(blob)))
+    }
+}
+
+/// Returns what remains of a signal once a rebuild has verified the release.
+fn after_match(signal: Departure) -> Option<Departure> {
+    let missing = |subject| Departure::new(Weight::Notable, DepartureKind::MissingTagOrProvenance).about(subject);
+    match signal.kind {
+        DepartureKind::NoCommit | DepartureKind::NoTag => Some(missing(MISSING_TAG)),
+        DepartureKind::NoProvenance => Some(missing("provenance")),
+        DepartureKind::NotRebuilt => None,
+        _ => Some(signal),
     }
 }

@@ -17,7 +17,7 @@ use quorate_report::Look;
 use quorate_tally::State;
 use quorate_tally::local::{self, LocalFinding};
 
-use crate::clock::{first_seen, now};
+use crate::clock::now;
 use crate::collect::fact_cache::{FactCache, FileFacts};
 use crate::collect::findings::{CheckedFile, CheckedRelease};
 use crate::collect::known::KnownProject;
@@ -139,7 +139,7 @@ impl Task {
     fn conclude(&self, facts: &FileFacts) -> CheckedFile {
         let FileFacts { artifact, registry, outcome, source, anomalies, account, .. } = facts;
         let now = now();
-        let first_seen = if registry.published_at.is_none() { first_seen(&self.cache, artifact.digest) } else { now };
+        let first_seen = if registry.published_at.is_none() { self.cache.first_seen(artifact.digest) } else { now };
         let finding = LocalFinding { artifact, registry, outcome, source: source.as_ref(), anomalies, account, first_seen };
         let mut conclusion = local::conclude(finding, &self.known.project.advice.policy, &self.known.project.advice.vouches, now);
         if conclusion.state == State::Unverified && !account.conclusion.accuses() {
