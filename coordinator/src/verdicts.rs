@@ -8,10 +8,12 @@
 
 pub(crate) mod advisories;
 pub(crate) mod answer;
+pub(crate) mod built_with;
 mod clock;
 pub mod drill;
 pub mod filter;
 pub(crate) mod row;
+pub(crate) mod taint;
 
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};

@@ -5,6 +5,7 @@
 use std::io;
 use std::sync::Arc;
 
+use quorate_proto::ArtifactId;
 use quorate_proto::declaration::VerifiedDeclaration;
 use tokio::sync::watch;
 use tokio::task::spawn_blocking;
@@ -32,7 +33,9 @@ pub(crate) enum Step {
     Verdict(Arc<VerdictView>),
     /// A declaration. It is the entry before the follower's new place.
     Declaration(Arc<VerifiedDeclaration>),
-    /// Neither of them, up to the follower's new place.
+    /// A requested build of this artifact that went without some release. It is the entry before the follower's new place.
+    BuildWithout(Arc<ArtifactId>),
+    /// None of them, up to the follower's new place.
     Passed,
 }
 
@@ -48,7 +51,7 @@ impl Follower {
         self.next
     }
 
-    /// Waits for the next declaration, or verdict that `filter` selects. `None`: the coordinator stops. Can be cancelled at any time.
+    /// Waits for the next declaration, requested build, or verdict that `filter` selects. `None`: the coordinator stops. Can be cancelled at any time.
     pub(crate) async fn step(&mut self, filter: &Arc<Filter>) -> Result<Option<Step>, StoreError> {
         loop {
             let next = self.next;
@@ -77,6 +80,7 @@ impl Follower {
                 match views.logged(&store, leaf)? {
                     Some(Logged::Verdict(view)) if filter.matches(&view.verdict) => return Ok(Some((leaf, Step::Verdict(view)))),
                     Some(Logged::Declaration(declared)) => return Ok(Some((leaf, Step::Declaration(declared)))),
+                    Some(Logged::BuildWithout(artifact)) => return Ok(Some((leaf, Step::BuildWithout(artifact)))),
                     _ => {}
                 }
             }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use quorate_proto::declaration::{Declaration, VerifiedDeclaration};
-use quorate_proto::{Digest, Timestamp};
+use quorate_proto::{ArtifactId, Digest, Timestamp};
 use quorate_tally::Policy;
 use serde_json::{Value, json};
 use tokio::task::block_in_place;
@@ -14,6 +14,8 @@ use crate::store::backup::Alarm;
 use crate::store::{Store, VerdictView};
 use crate::verdicts::advisories::{Bulletin, behind};
 use crate::verdicts::answer::Answer;
+use crate::verdicts::built_with::BuiltWith;
+use crate::verdicts::taint::Taint;
 
 /// Explains the alarm about the backup.
 pub(crate) const BACKUP_LAGS: &str = "the backup of the log is behind or has stopped, so the log would end if the coordinator lost its \
@@ -22,14 +24,16 @@ pub(crate) const BACKUP_LAGS: &str = "the backup of the log is behind or has sto
 /// The subject of one message. An [`Answer`] is the decision about the file at the time of the message.
 #[derive(Debug)]
 pub(crate) enum News {
-    Verdict(Arc<VerdictView>, Vec<Bulletin>, Answer),
+    Verdict(Arc<VerdictView>, Vec<Bulletin>, Answer, Option<BuiltWith>),
     /// An early warning.
     Warned(Arc<VerdictView>, Answer),
     /// The file of an early warning needs no attention after all.
     Cleared(Arc<VerdictView>, Answer),
-    Advised(Bulletin, Timestamp),
+    Advised(Bulletin, Timestamp, Option<BuiltWith>),
     /// The signer has taken the advisory back.
     Withdrawn(Bulletin, Timestamp),
+    /// Requested builds show that a tool has changed a file. Only receivers get this.
+    Tainted(Taint),
     /// The continuous backup lags, or no longer does. Only receivers get this. The text is the name of the log.
     Backup(Alarm, String),
 }
@@ -44,7 +48,7 @@ impl News {
     pub(crate) fn of_verdict(view: Arc<VerdictView>, policy: &Policy, store: &Store) -> Self {
         let advisories = behind(&view.verdict, policy, &store.declarations());
         let answer = answer_to(&view, policy, store);
-        Self::Verdict(view, advisories, answer)
+        Self::Verdict(view, advisories, answer, None)
     }
 
     /// The news that a verdict is in this role.
@@ -60,18 +64,35 @@ impl News {
     pub(crate) fn of_declaration(declared: &VerifiedDeclaration, policy: &Policy, store: &Store) -> Option<Self> {
         let time = declared.declaration().signed_at();
         let Declaration::Retraction(back) = declared.declaration() else {
-            return Some(Self::Advised(Bulletin::declared(policy, declared)?, time));
+            return Some(Self::Advised(Bulletin::declared(policy, declared)?, time, None));
         };
         let known = store.declarations();
         let earlier = known.at(known.leaf_of(&back.statement)?).filter(|earlier| earlier.signer() == back.signer)?;
         Some(Self::Withdrawn(Bulletin::declared(policy, earlier)?, time))
     }
 
+    /// Adds the releases that were built with the subject of an alert. If the index cannot say, the alert goes out without them.
+    pub(crate) fn with_builds(mut self, store: &Store) -> Self {
+        let (found, builds) = match &mut self {
+            Self::Verdict(view, _, _, builds) => (block_in_place(|| BuiltWith::of_verdict(store, &view.verdict)), builds),
+            Self::Advised(bulletin, _, builds) => (block_in_place(|| BuiltWith::of_advisory(store, bulletin)), builds),
+            _ => return self,
+        };
+        *builds =
+            found.inspect_err(|error| tracing::warn!(%error, "an alert does not list what was built with its package")).ok().flatten();
+        self
+    }
+
+    /// The releases that were built with its subject, if [`Self::with_builds`] has found any.
+    pub(crate) fn builds(&self) -> Option<&BuiltWith> {
+        if let Self::Verdict(.., builds) | Self::Advised(.., builds) = self { builds.as_ref() } else { None }
+    }
+
     /// The advisory, unless this is a verdict.
     pub(crate) fn bulletin(&self) -> Option<&Bulletin> {
         match self {
-            Self::Verdict(..) | Self::Warned(..) | Self::Cleared(..) | Self::Backup(..) => None,
-            Self::Advised(bulletin, _) | Self::Withdrawn(bulletin, _) => Some(bulletin),
+            Self::Verdict(..) | Self::Warned(..) | Self::Cleared(..) | Self::Tainted(_) | Self::Backup(..) => None,
+            Self::Advised(bulletin, ..) | Self::Withdrawn(bulletin, _) => Some(bulletin),
         }
     }
 
@@ -83,6 +104,7 @@ impl News {
             Self::Cleared(..) => "warning.cleared",
             Self::Advised(..) => "advisory.published",
             Self::Withdrawn(..) => "advisory.withdrawn",
+            Self::Tainted(_) => "taint.found",
             Self::Backup(Alarm { is_raised: true, .. }, _) => "backup.lagging",
             Self::Backup(..) => "backup.recovered",
         }
@@ -94,8 +116,9 @@ impl News {
             Self::Verdict(view, ..) | Self::Warned(view, _) | Self::Cleared(view, _) => {
                 format!("verdict_{}", Digest::of(&view.envelope).to_hex())
             }
-            Self::Advised(bulletin, _) => format!("advisory_{}", bulletin.key().to_hex()),
+            Self::Advised(bulletin, ..) => format!("advisory_{}", bulletin.key().to_hex()),
             Self::Withdrawn(bulletin, _) => format!("withdrawal_{}", bulletin.key().to_hex()),
+            Self::Tainted(taint) => format!("taint_{}_{}", taint.artifact.digest.to_hex(), taint.time.unix_seconds()),
             Self::Backup(alarm, _) => format!("{}_{}", self.kind().replace('.', "_"), alarm.since.unix_seconds()),
         }
     }
@@ -103,31 +126,41 @@ impl News {
     pub(crate) fn time(&self) -> Timestamp {
         match self {
             Self::Verdict(view, ..) | Self::Warned(view, _) | Self::Cleared(view, _) => view.time,
-            Self::Advised(_, time) | Self::Withdrawn(_, time) => *time,
+            Self::Advised(_, time, _) | Self::Withdrawn(_, time) => *time,
+            Self::Tainted(taint) => taint.time,
             Self::Backup(alarm, _) => alarm.since,
         }
     }
 
     /// Its JSON.
     pub(crate) fn data(&self) -> Value {
-        match self {
-            Self::Verdict(view, advisories, _) => alert(view, advisories),
+        let mut data = match self {
+            Self::Verdict(view, advisories, ..) => alert(view, advisories),
             Self::Warned(view, _) => {
                 let mut data = alert(view, &[]);
                 data["graceUntil"] = json!(view.verdict.grace_until);
                 data
             }
             Self::Cleared(view, _) => alert(view, &[]),
-            Self::Advised(bulletin, _) | Self::Withdrawn(bulletin, _) => json!(bulletin),
+            Self::Advised(bulletin, ..) | Self::Withdrawn(bulletin, _) => json!(bulletin),
+            Self::Tainted(taint) => {
+                let ArtifactId { slot, digest } = &taint.artifact;
+                json!({"package": slot.package, "file": slot.file, "digest": digest, "taint": taint})
+            }
             Self::Backup(alarm, log) => json!({"lagging": alarm.is_raised, "log": log}),
+        };
+        if let Some(builds) = self.builds() {
+            data["builtWith"] = json!(builds);
         }
+        data
     }
 
     /// The address of its page, from that of the dashboard on.
     pub(crate) fn page(&self) -> String {
         match self {
             Self::Verdict(view, ..) | Self::Warned(view, _) | Self::Cleared(view, _) => page_of(&view.verdict.artifact),
-            Self::Advised(bulletin, _) => bulletin.page(),
+            Self::Advised(bulletin, ..) => bulletin.page(),
+            Self::Tainted(taint) => page_of(&taint.artifact),
             Self::Withdrawn(..) => "incidents".to_owned(),
             Self::Backup(..) => "readyz".to_owned(),
         }

@@ -15,7 +15,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_proto::declaration::VerifiedDeclaration;
-use quorate_proto::{Digest, Timestamp};
+use quorate_proto::{ArtifactId, Digest, Timestamp};
 use quorate_tally::{Policy, Severity, Verdict};
 use tokio::task::block_in_place;
 use tokio::time::sleep;
@@ -30,6 +30,7 @@ use crate::store::backup::Alarm;
 use crate::store::{Store, VerdictView};
 use crate::verdicts::advisories::{Bulletin, of_policy};
 use crate::verdicts::filter::{Filter, is_alert, is_alert_by_state};
+use crate::verdicts::taint::Taint;
 use mail::Mail;
 pub(crate) use message::{lines, one_line};
 use place::{Place, name_of};
@@ -131,6 +132,7 @@ impl Receiver {
             match step {
                 Ok(Some(Step::Verdict(view))) => self.consider(&view).await,
                 Ok(Some(Step::Declaration(declared))) => self.consider_declaration(&declared, follower.next() - 1).await,
+                Ok(Some(Step::BuildWithout(artifact))) => self.consider_build(&artifact, follower.next() - 1).await,
                 Ok(Some(Step::Passed)) => {}
                 Ok(None) => return,
                 Err(error) => {
@@ -190,7 +192,7 @@ impl Receiver {
         let departure = departure_name(verdict, role).filter(|_| is_wanted && self.only.attention);
         let is_repeated = (before.is_none() || was_warned) && departure.is_some_and(|name| self.place.told(name).is_some());
         if is_news && !is_repeated {
-            self.deliver(&News::in_role(role, Arc::clone(view), &self.policy, &self.store)).await;
+            self.deliver(&News::in_role(role, Arc::clone(view), &self.policy, &self.store).with_builds(&self.store)).await;
             let said = Some(said).filter(|said| said.starts_with(WARNED) || (is_wanted && is_alert(verdict)));
             self.place.note_departure(artifact, departure);
             let moved = block_in_place(|| self.place.accepted(view.log_index, artifact, said));
@@ -212,7 +214,7 @@ impl Receiver {
         for bulletin in of_policy(&Arc::clone(&self.policy)) {
             let key = bulletin.key();
             if self.place.told(key).is_none() && self.is_news(&bulletin) {
-                self.deliver(&News::Advised(bulletin, started)).await;
+                self.deliver(&News::Advised(bulletin, started, None).with_builds(&self.store)).await;
                 let kept = block_in_place(|| self.place.accepted(self.place.next().saturating_sub(1), key, Some("advisory".to_owned())));
                 self.report(kept);
             }
@@ -223,8 +225,30 @@ impl Receiver {
     async fn consider_declaration(&mut self, declared: &VerifiedDeclaration, log_index: u64) {
         let news = News::of_declaration(declared, &self.policy, &self.store);
         if let Some(news) = news.filter(|news| news.bulletin().is_some_and(|bulletin| self.is_news(bulletin))) {
-            self.deliver(&news).await;
+            self.deliver(&news.with_builds(&self.store)).await;
             let moved = block_in_place(|| self.place.accepted(log_index, declared.digest(), None));
+            self.report(moved);
+        }
+    }
+
+    /// Says that a file is tainted, if the requested build in this log entry completes the quorum for that.
+    async fn consider_build(&mut self, artifact: &ArtifactId, log_index: u64) {
+        if !self.only.wants_taint_of(&artifact.slot.package) {
+            return;
+        }
+        let found = loop {
+            match block_in_place(|| self.store.results(&artifact.slot, log_index + 1)) {
+                Ok(found) => break found,
+                Err(error) => {
+                    tracing::error!(receiver = self.name, error = &error as &dyn std::error::Error, "reading a requested build failed");
+                }
+            }
+            sleep(READ_AGAIN).await;
+        };
+        let taint_before = |end| Taint::before(end, &self.policy, artifact, &found);
+        if let Some(taint) = taint_before(log_index + 1).filter(|_| taint_before(log_index).is_none()) {
+            self.deliver(&News::Tainted(taint)).await;
+            let moved = block_in_place(|| self.place.accepted(log_index, Digest::of(b"taint"), None));
             self.report(moved);
         }
     }

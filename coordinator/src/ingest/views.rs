@@ -7,6 +7,9 @@ use std::time::Duration;
 use bytes::Bytes;
 use quorate_proto::declaration::{Declaration, VerifiedDeclaration};
 use quorate_proto::dsse::Envelope;
+use quorate_proto::entry::EntryStatement;
+use quorate_proto::order::way::ORDERED_WITHOUT;
+use quorate_proto::result::RebuildResult;
 use quorate_proto::statement::{Predicate as _, predicate_type};
 use quorate_proto::{ArtifactId, Digest};
 use quorate_tally::VerdictSummary;
@@ -14,7 +17,7 @@ use quorate_tlog::bundle::ENTRY_BYTES_MAX;
 use tokio::sync::{Semaphore, SemaphorePermit, broadcast, watch};
 
 use crate::store::cache::Bounded;
-use crate::store::leaf::LeafError;
+use crate::store::leaf::{self, LeafError};
 use crate::store::{Store, StoreError, VerdictView};
 
 /// Number of rendered answers in the cache, a few KiB each.
@@ -57,6 +60,8 @@ pub struct Rendered {
 pub(crate) enum Logged {
     Verdict(Arc<VerdictView>),
     Declaration(Arc<VerifiedDeclaration>),
+    /// A requested build of this artifact that went without some release.
+    BuildWithout(Arc<ArtifactId>),
 }
 
 /// A message to watchers.
@@ -101,13 +106,22 @@ impl Views {
         self.stream.subscribe()
     }
 
-    /// Reads the verdict or declaration in a published log entry. `None`: the entry is something else.
+    /// Reads the verdict, declaration or requested build in a published log entry. `None`: the entry is something else.
     pub(crate) fn logged(&self, store: &Store, leaf: u64) -> Result<Option<Logged>, StoreError> {
         if let Some(known) = self.logged.get(&leaf) {
             return Ok(known);
         }
         let bytes = store.log().leaf(leaf).map_err(|source| StoreError::Io { activity: "reading a log entry", source })?;
-        let view = match type_of(&bytes) {
+        let envelope = Envelope::parse(&bytes, ENTRY_BYTES_MAX).ok();
+        let payload = envelope.as_ref().map(Envelope::payload).unwrap_or_default();
+        // Nothing but the type is parsed at first, because most entries are no news.
+        let view = match predicate_type(payload).ok() {
+            Some(kind) if kind == RebuildResult::TYPE && String::from_utf8_lossy(payload).contains(ORDERED_WITHOUT) => {
+                match leaf::unverified_entry(&bytes)? {
+                    EntryStatement::Result(statement) => Some(Logged::BuildWithout(Arc::new(statement.artifact()))),
+                    EntryStatement::Commitment(_) | EntryStatement::Check(_) => None,
+                }
+            }
             Some(kind) if kind == VerdictSummary::TYPE => Some(Logged::Verdict(Arc::new(store.verdict_at(leaf)?))),
             Some(kind) if Declaration::is_type(&kind) => {
                 Some(Logged::Declaration(Arc::new(VerifiedDeclaration::verify(&bytes).map_err(LeafError::Declaration)?)))
@@ -164,11 +178,6 @@ impl Views {
             }
         }
     }
-}
-
-/// The type of a log entry's statement. Nothing else is parsed, because most entries are no news.
-fn type_of(entry: &[u8]) -> Option<String> {
-    predicate_type(Envelope::parse(entry, ENTRY_BYTES_MAX).ok()?.payload()).ok()
 }
 
 #[cfg(test)]

@@ -19,6 +19,7 @@ mod evidence;
 mod git_links;
 mod home;
 mod incidents;
+mod inputs;
 mod layout;
 mod listed;
 mod network;
@@ -46,6 +47,7 @@ use quorate_proto::{Digest, Purl, Timestamp};
 use serde::Deserialize;
 
 use crate::serve::site::{ApiError, App, Parsed, SlotQuery, pick};
+use crate::verdicts::built_with::BuiltWith;
 use advised::Advised;
 use comparisons::Comparisons;
 use layout::{Frame, message};
@@ -123,14 +125,18 @@ async fn package(State(app): State<App>, address: Uri) -> Response {
             whole.map(|whole| package_data::Package::load(store, policy, whole)).transpose()?.filter(|found| !found.releases.is_empty());
         let found = exact.map_or_else(|| package_data::Package::load(store, policy, known), Ok)?;
         let comparisons = Comparisons::load(store, policy, &found.asked)?;
-        Ok((Advised::about(store, policy, |one| one.concerns(&found.asked)), comparisons, found))
+        let advised = Advised::about(store, policy, |one| one.concerns(&found.asked));
+        let builds = if advised.is_empty() { found.built_with(store)? } else { BuiltWith::of_package(store, &found.asked)? };
+        Ok((advised, comparisons, found, builds))
     });
     match read.await {
-        Ok((advised, comparisons, found)) if !found.releases.is_empty() || !comparisons.is_empty() => {
-            page(&app, StatusCode::OK, &found.title(), &found.render(&advised, &comparisons))
+        Ok((advised, comparisons, found, builds)) if !found.releases.is_empty() || !comparisons.is_empty() => {
+            page(&app, StatusCode::OK, &found.title(), &found.render(&advised, &comparisons, builds.as_ref()))
         }
-        Ok((advised, _, found)) if !advised.is_empty() => page(&app, StatusCode::OK, &found.title(), &advised.page(&found.title())),
-        Ok((_, _, found)) => {
+        Ok((advised, _, found, builds)) if !advised.is_empty() => {
+            page(&app, StatusCode::OK, &found.title(), &advised.page(&found.title(), builds.as_ref()))
+        }
+        Ok((_, _, found, _)) => {
             let hint = format!("no operator has checked {}: search for a similar name above", found.asked);
             failure(&app, &ApiError::not_found(hint))
         }
@@ -142,7 +148,9 @@ async fn package(State(app): State<App>, address: Uri) -> Response {
 async fn artifact(State(app): State<App>, Path(text): Path<String>, query: Parsed<ArtifactQuery>) -> Response {
     match load_artifact(&app, &text, query).await {
         Ok(Found::One(found)) => page(&app, StatusCode::OK, &found.title(), &found.render(&app)),
-        Ok(Found::Advised(advised)) => page(&app, StatusCode::OK, "A compromised file", &advised.page("A compromised file")),
+        Ok(Found::Advised(advised, builds)) => {
+            page(&app, StatusCode::OK, "A compromised file", &advised.page("A compromised file", builds.as_ref()))
+        }
         Ok(Found::Several(chooser)) => page(&app, StatusCode::OK, "One file, several packages", &chooser.render()),
         Err(error) => failure(&app, &error),
     }
@@ -159,7 +167,7 @@ struct ArtifactQuery {
 enum Found {
     One(Box<artifact_data::ArtifactData>),
     Several(chooser::Chooser),
-    Advised(Advised),
+    Advised(Advised, Option<BuiltWith>),
 }
 
 async fn load_artifact(app: &App, text: &str, query: Parsed<ArtifactQuery>) -> Result<Found, ApiError> {
@@ -171,7 +179,7 @@ async fn load_artifact(app: &App, text: &str, query: Parsed<ArtifactQuery>) -> R
         let advised =
             app.read_with_policy(move |store, policy| Ok(Advised::about(store, policy, |one| one.digest() == Some(digest)))).await?;
         if !advised.is_empty() {
-            return Ok(Found::Advised(advised));
+            return Ok(Found::Advised(advised, app.read(move |store| BuiltWith::of_file(store, digest)).await?));
         }
     }
     if artifacts.len() > 1 {

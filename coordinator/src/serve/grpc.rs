@@ -279,7 +279,7 @@ fn verdicts(follower: Follower) -> impl Stream<Item = Result<api::VerdictView, S
         loop {
             let event = match follower.step(&everything).await {
                 Ok(Some(Step::Verdict(view))) => Ok(verdict(&view)),
-                Ok(Some(Step::Passed | Step::Declaration(_))) => continue,
+                Ok(Some(Step::Passed | Step::Declaration(_) | Step::BuildWithout(_))) => continue,
                 Ok(None) => return None,
                 Err(error) => Err(ApiError::from(error).into()),
             };

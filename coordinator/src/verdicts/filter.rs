@@ -96,6 +96,11 @@ impl Filter {
         is_state && ((self.packages.is_empty() && self.set.0.is_empty()) || self.may_be_about(bulletin))
     }
 
+    /// Whether a tainted file of a package is wanted. It counts as `suspect`, with the highest severity.
+    pub(crate) fn wants_taint_of(&self, package: &Purl) -> bool {
+        (self.states.is_empty() || self.states.contains(&State::Suspect)) && self.is_about(package)
+    }
+
     /// Where an advisory's pattern and this filter cannot be compared exactly, one alert too many is the smaller harm.
     fn may_be_about(&self, bulletin: &Bulletin) -> bool {
         let Some(named) = bulletin.pattern() else { return false };

@@ -8,6 +8,7 @@ mod early;
 mod feeds;
 mod hijacks;
 pub(crate) mod inbox;
+mod inputs;
 mod kills;
 mod receivers;
 

@@ -9,6 +9,9 @@ use crate::{PackageType, Purl};
 /// The assist of a build that was ordered to use a commit, which is its value.
 pub const ORDERED_COMMIT: &str = "ordered-commit";
 
+/// The name of an assist whose value is a release that the build was to go without.
+pub const ORDERED_WITHOUT: &str = "ordered-without";
+
 /// Most releases that builds must go without.
 pub const WITHOUT_MAX: usize = 16;
 
@@ -60,7 +63,7 @@ impl BuildOverrides {
         let of =
             |name: &str, value: &str, reason: &str| Assist { name: name.to_owned(), value: value.to_owned(), reason: reason.to_owned() };
         let without =
-            self.without.iter().map(|release| of("ordered-without", &release.to_string(), "the rebuild was to go without this release"));
+            self.without.iter().map(|release| of(ORDERED_WITHOUT, &release.to_string(), "the rebuild was to go without this release"));
         let commit = self.commit.iter().map(|commit| of(ORDERED_COMMIT, commit, "the rebuild was to use this commit"));
         let tools = self.newest_tools.then(|| of("ordered-tools", "newest", "the rebuild was to use today's build tools"));
         // An oversized result loses its last assists, and the commit decides most.

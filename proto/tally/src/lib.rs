@@ -66,6 +66,7 @@ pub mod severity;
 pub mod share;
 mod state;
 pub mod summary;
+pub mod taint;
 pub mod verdict;
 mod version;
 pub mod word;

@@ -11,6 +11,8 @@ mod survey;
 mod view;
 pub(super) mod words;
 
+pub(super) use page::diff_block;
+
 use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
 use std::time::Duration;

@@ -5,6 +5,8 @@ mod comparisons;
 mod human;
 mod record;
 
+pub(crate) use human::{detail_lines, diff_line};
+
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -109,8 +111,8 @@ struct SharedDifference {
 
 /// The part of a report of differences that is used here.
 #[derive(Deserialize)]
-struct ReportFile {
-    differences: Vec<MemberDifference>,
+pub(crate) struct ReportFile {
+    pub(crate) differences: Vec<MemberDifference>,
 }
 
 /// Fetches the evidence and the reports, and prints them.

@@ -9,8 +9,10 @@ mod page;
 mod paths;
 mod record;
 mod standing;
+mod taint;
 
 use std::collections::BTreeSet;
+use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
@@ -24,6 +26,7 @@ use crate::commands::affected::list::List;
 use crate::commands::affected::proof::Prover;
 use crate::commands::affected::question::Question;
 use crate::commands::affected::search;
+use crate::commands::explain::diff_line;
 use crate::input::criteria::Commit;
 use crate::log::declarations::{self, LoggedDeclaration};
 use crate::output::answer::Answer;
@@ -34,6 +37,10 @@ use crate::output::render::line;
 use crate::output::view::json_answer;
 use record::{Count, Record};
 use standing::{Decision, Standing};
+use taint::Tainted;
+
+/// The maximum number of tainted artifacts whose lines the terminal shows. The page and the JSON have all.
+const TAINTED_SHOWN_MAX: usize = 10;
 
 #[derive(Debug, clap::Subcommand)]
 pub(crate) enum Command {
@@ -83,6 +90,7 @@ struct IncidentView<'a> {
     question: &'a str,
     #[serde(flatten)]
     count: &'a Count,
+    tainted_files: Vec<&'a Tainted>,
     advisory: Option<&'a str>,
     orders: &'a [Digest],
     notes: &'a [String],
@@ -132,6 +140,11 @@ pub(crate) async fn run(session: &Session, command: &Command, format: Format, pa
     list.notes.extend(doubtful.into_iter().map(|commit| {
         format!("ordered builds from commit {commit} not counted: if its source is good, `--good-commit {commit}` counts them")
     }));
+    let harmless = decisions.iter().filter(|decision| decision.differs_harmlessly && decision.standing == Standing::Open).count();
+    if harmless > 0 {
+        let files = count(harmless, "open file");
+        list.notes.push(format!("builds without it differ from {files}, but not in code: that neither taints nor clears a file"));
+    }
     record.answers.push(Count::of(list.asked_at, &decisions));
     let all = declarations::all(&session.server).await?;
     let taken_back = declarations::taken_back(all.iter().map(|said| &said.declared));
@@ -174,6 +187,10 @@ impl Report<'_> {
         self.record.answers.last().expect("an answer was added")
     }
 
+    fn tainted(&self) -> impl Iterator<Item = &Tainted> {
+        self.decisions.iter().filter_map(|decision| decision.tainted.as_ref())
+    }
+
     /// Only a complete list can show that nothing is left.
     fn exit(&self) -> Exit {
         let (Count { open, condemned, .. }, gaps) = (self.count(), &self.list.gaps);
@@ -198,6 +215,7 @@ impl Report<'_> {
                     report: page,
                     question: &self.list.question,
                     count: self.count(),
+                    tainted_files: self.tainted().collect(),
                     advisory: self.record.advisory.as_deref(),
                     orders: &self.record.orders,
                     notes: &notes,
@@ -214,6 +232,16 @@ impl Report<'_> {
             line(&mut text, standing.word(), &format!("{number:<6} {}", standing.meaning()));
         }
         line(&mut text, "report", page);
+        for Tainted { package, file, differences, command, .. } in self.tainted().take(TAINTED_SHOWN_MAX) {
+            let _ = writeln!(text, "\n{}  {} of {}", paint.tone(Tone::Bad, "tainted"), plain(file.as_str()), plain(&package.to_string()));
+            for changed in differences {
+                let _ = writeln!(text, "  {}", plain(&changed.member));
+                changed.lines.iter().for_each(|line| diff_line(&mut text, line, paint));
+            }
+            if let Some(command) = command {
+                let _ = writeln!(text, "  Only an advisory blocks it:\n    {command}");
+            }
+        }
         text
     }
 }

@@ -36,8 +36,8 @@ const EXAMPLES: &str = "\
 A node follows a rebuild request if its policy lists your key with `may = [\"order\"]`. \
 `quorate incident declare key FILE` makes a key.
 
-With `--without`, `--commit` or `--newest-tools`, a node builds only what it has reproduced before, \
-and signs an attestation only if the new build matches the published file too.
+With `--without`, `--commit` or `--newest-tools`, a node builds only what it has reproduced before. \
+It signs the new build as evidence for `quorate incident update`, which changes no verdict.
 
 Examples:
   quorate incident order click==8.1.8 --key team.key --reason 'backdoored tool'

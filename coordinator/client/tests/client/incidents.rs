@@ -1,14 +1,15 @@
 //! `quorate incident`: a folder that keeps a question and its answers, and proves them without a server.
 
+use quorate_proto::comparison::Executable;
 use quorate_proto::order::way::Way;
 use quorate_proto::provenance::ResourceDescriptor;
-use quorate_proto::result::{Environment, EnvironmentClass, RebuildResult};
+use quorate_proto::result::{Environment, EnvironmentClass, Outcome, RebuildResult};
 use quorate_proto::{Digest, Timestamp};
-use quorate_tests::{Member, identical};
-use serde_json::Value;
+use quorate_tests::{Member, different, identical};
+use serde_json::{Value, json};
 
 use crate::advise::{built, built_in, files, key_file, network};
-use crate::world::{World, text};
+use crate::world::{Ran, World, text};
 
 fn read(world: &World, name: &str) -> String {
     text(&std::fs::read(world.path(name)).unwrap_or_else(|error| panic!("{name}: {error}")))
@@ -181,4 +182,31 @@ fn what_was_built_with_a_cleared_file_is_cleared_and_an_advisory_says_how_it_end
     let command = command.split('`').next().expect("a command").replace("FILE", &key);
     assert_eq!(network.ask(&command.split(' ').collect::<Vec<_>>()).code, 0);
     network.await_state(&files()[0], "reproduced");
+}
+
+#[test]
+fn requested_builds_taint_a_file_only_if_they_differ_in_code() {
+    for (executable, condemned) in [(Executable::Code, 2), (Executable::Data, 1)] {
+        let mut network = network();
+        let (open, way) = (&files()[2], Way { without: vec!["pkg:pypi/flit-core@3.10.1".parse().expect("a release")], ..Way::default() });
+        let mut outcome = different("clean", "open/_gen.py");
+        let Outcome::Different { differences, .. } = &mut outcome else { panic!("a difference") };
+        differences.members[0].executable = executable;
+        let detail = json!({ "diff": "--- published\n+++ rebuilt\n@@ -1,2 +1 @@\n NAME = 1\n-print('<added>')\n" });
+        let report = json!({ "differences": [{ "difference": differences.members[0], "detail": detail }] }).to_string().into_bytes();
+        differences.report = Some(Digest::of(&report));
+        let rebuilt = (3..=5).map(|seed| built_in(&way, &Member::with_nodes(seed, 4)[3], open, outcome.clone(), "3.9.0"));
+        let (rebuilt, evidence): (Vec<_>, Vec<_>) = rebuilt.unzip();
+        network.submit(&rebuilt);
+        network.submit_evidence(&[evidence, vec![report]].concat());
+        network.ask(&["incident", "new", "flit", "--tool", "flit-core 3.10.1"]);
+        let is_decided = |ran: &Ran| ran.json()["condemned"] == 2 || ran.stderr.contains("but not in code");
+        network.until(&["incident", "update", "flit", "--format", "json"], is_decided);
+
+        assert_eq!(network.ask(&["incident", "update", "flit", "--format", "json"]).json()["condemned"], condemned);
+        let (shown, page) = (network.ask(&["incident", "update", "flit"]).stdout, read(&network.world, "flit/report.html"));
+        let command = format!("quorate incident advise --digest {} --direct", open.digest);
+        let found = [shown.contains("| +print('<added>')"), shown.contains(&command), page.contains("+print('&lt;added&gt;')")];
+        assert_eq!(found, [executable == Executable::Code; 3], "{shown}");
+    }
 }

@@ -3,6 +3,8 @@
 //! Strangers chose the names of packages and files, and people the ids in reasons. So each template has its own way to keep such text
 //! from being read as formatting, as a link or as a call to everybody in the room.
 
+use std::collections::BTreeSet;
+
 use quorate_proto::is_hidden;
 use quorate_report::advice::{self, Decision, Search, Step, suspected_backdoor};
 use quorate_tally::{Flag, State, Verdict};
@@ -12,7 +14,9 @@ use crate::alerts::news::{BACKUP_LAGS, News};
 use crate::config::Template;
 use crate::verdicts::advisories::Bulletin;
 use crate::verdicts::answer::Answer;
+use crate::verdicts::built_with::BuiltWith;
 use crate::verdicts::filter::is_alert;
+use crate::verdicts::taint::Taint;
 
 /// Longest foreign text in a message, in characters.
 const THEIRS_CHARS_MAX: usize = 300;
@@ -65,10 +69,11 @@ fn written(news: &News, address: Option<&str>, write: fn(&Part) -> String) -> Ve
 
 fn parts(news: &News, address: Option<&str>) -> Vec<Vec<Part>> {
     let mut lines = match news {
-        News::Verdict(view, advisories, answer) => of_verdict(&view.verdict, advisories, *answer, &loudness(&view.verdict)),
+        News::Verdict(view, advisories, answer, _) => of_verdict(&view.verdict, advisories, *answer, &loudness(&view.verdict)),
         News::Warned(view, answer) => of_verdict(&view.verdict, &[], *answer, EARLY),
         News::Cleared(view, answer) => of_verdict(&view.verdict, &[], *answer, " (early warning cleared)"),
-        News::Advised(bulletin, _) => of_new_advisory(bulletin),
+        News::Advised(bulletin, ..) => of_new_advisory(bulletin),
+        News::Tainted(taint) => of_taint(taint),
         News::Withdrawn(bulletin, _) => {
             vec![vec![Ours("Advisory withdrawn: ".to_owned()), Theirs(bulletin.subject())], of_advisory(bulletin)]
         }
@@ -79,8 +84,32 @@ fn parts(news: &News, address: Option<&str>) -> Vec<Vec<Part>> {
             vec![vec![Ours("Backup of ".to_owned()), Theirs(log.clone()), Ours(" has caught up, or was disabled".to_owned())]]
         }
     };
+    lines.extend(news.builds().into_iter().flat_map(of_builds));
     lines.extend(address.map(|address| vec![Ours(format!("{}/{}", address.trim_end_matches('/'), news.page()))]));
     lines
+}
+
+fn of_taint(taint: &Taint) -> Vec<Vec<Part>> {
+    let listed = |names: &BTreeSet<String>| Theirs(names.iter().map(String::as_str).collect::<Vec<_>>().join(", "));
+    let slot = &taint.artifact.slot;
+    let found = Ours(" has code that a quorum of rebuilds does not produce without ".to_owned());
+    vec![
+        vec![Ours("Tainted: ".to_owned()), Theirs(slot.package.to_string()), found, listed(&taint.without)],
+        vec![Ours("File: ".to_owned()), Theirs(slot.file.to_string())],
+        vec![Ours("Changed: ".to_owned()), listed(&taint.members)],
+        vec![
+            Ours("Its verdict has not changed. Review the lines, and block it with an advisory: ".to_owned()),
+            Theirs(taint.command.clone()),
+        ],
+    ]
+}
+
+fn of_builds(builds: &BuiltWith) -> Vec<Vec<Part>> {
+    let heading = vec![Ours("These releases were built with it, so it may have changed them:".to_owned())];
+    let releases = builds.releases.iter().map(|release| vec![Ours("- ".to_owned()), Theirs(release.to_string())]);
+    let more = builds.truncated.then(|| vec![Ours("- and more".to_owned())]);
+    let request = vec![Ours("Request their rebuilds without it: ".to_owned()), Theirs(builds.command.clone())];
+    [heading].into_iter().chain(releases).chain(more).chain([request]).collect()
 }
 
 fn of_advisory(bulletin: &Bulletin) -> Vec<Part> {
@@ -200,8 +229,6 @@ pub(crate) fn one_line(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     #![expect(clippy::unwrap_used, reason = "tests")]
-    use std::collections::BTreeSet;
-
     use quorate_proto::Timestamp;
     use quorate_tally::{History, Policy, Severity, tally};
     use quorate_tests::{Member, artifact, policy};
@@ -221,7 +248,7 @@ mod tests {
         change(&mut verdict);
         let answer = Answer::of(&policy, &verdict, &[]);
         let view = VerdictView { verdict, envelope: Vec::new(), log_index: 7, log_size: 6, time: Timestamp::from_unix_seconds(0) };
-        News::Verdict(view.into(), Vec::new(), answer)
+        News::Verdict(view.into(), Vec::new(), answer, None)
     }
 
     fn text(template: Template, news: &News) -> Value {

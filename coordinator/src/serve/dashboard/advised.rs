@@ -5,9 +5,10 @@ use quorate_report::advice::{Decision, Search, suspected_backdoor};
 use quorate_tally::{Policy, State};
 
 use super::layout::{advisory_path, decision_badge, state_name};
-use super::{advice, words};
+use super::{advice, inputs, words};
 use crate::store::{Store, StoreError};
 use crate::verdicts::advisories::{Bulletin, in_force, without_verdicts};
+use crate::verdicts::built_with::BuiltWith;
 
 /// Largest number of advisories on a page.
 const SHOWN: usize = 10;
@@ -89,12 +90,13 @@ impl Advised {
     }
 
     /// Renders the page of a package or file without results.
-    pub(super) fn page(&self, subject: &str) -> Markup {
+    pub(super) fn page(&self, subject: &str, builds: Option<&BuiltWith>) -> Markup {
         html! {
             section class="lead" { h1 class="break" { (words::plain(subject, 200)) } }
             (self.render())
             p { "No operator has rebuilt it, but an advisory applies without a rebuild." }
             (advice::render(&suspected_backdoor(Search::Advisories)))
+            (inputs::built_with(builds))
             (advice::policy_setup())
         }
     }

@@ -18,10 +18,11 @@ use quorate_tally::{Flag, Proposal, State, Verdict, Vote};
 use super::artifact_data::ArtifactData;
 use super::layout::{artifact_path, columns, decision_badge, departure_badge, flag_badge, operator_path, package_path, state_name};
 use super::listed::{Answer, shared_sources};
-use super::{advice, advised, declared, evidence, git_links, proof, words};
+use super::{advice, advised, declared, evidence, git_links, inputs, proof, words};
 use crate::serve::site::Site;
 use crate::store::VerdictView;
 use crate::verdicts::advisories::{Bulletin, behind};
+use crate::verdicts::taint::Taint;
 
 /// Largest number of votes on a page. Usual policies have far fewer operators.
 const VOTES_SHOWN: usize = 200;
@@ -88,7 +89,9 @@ impl ArtifactData {
             sources: shared_sources(verdict, &results),
             cooldown_end: verdict.cooldown_end(&site.policy, results.iter().map(Arc::as_ref)),
         };
+        let taint = Taint::before(u64::MAX, &site.policy, &self.artifact, &self.found).filter(|_| verdict.state != State::Compromised);
         html! {
+            @if let Some(taint) = &taint { (inputs::taint(taint)) }
             (banner(view, &summary))
             (self.declared(verdict, site))
             @if verdict.finding.is_some() && verdict.quorum_headline().is_none() {
@@ -97,6 +100,7 @@ impl ArtifactData {
             (self.news(verdict))
             @let base = self.track_record().and_then(|record| record.since.as_deref());
             (advice::render(&steps_since(verdict, answer.is_held, self.proposal(verdict, site).as_ref(), base)))
+            (inputs::built_with(self.builds.as_ref()))
             (self.vote_table(verdict, answer.decision))
             (outside::render(verdict, answer.decision))
             (evidence::anomalies(self))

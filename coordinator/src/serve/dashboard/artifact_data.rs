@@ -11,6 +11,7 @@ use quorate_proto::{ArtifactId, Digest};
 use quorate_tally::Verdict;
 
 use crate::store::{SlotResults, Store, StoreError, VerdictView};
+use crate::verdicts::built_with::BuiltWith;
 
 /// The data of the page of one artifact.
 pub(super) struct ArtifactData {
@@ -21,6 +22,8 @@ pub(super) struct ArtifactData {
     pub(super) reports: BTreeMap<Digest, Comparison>,
     /// The account behind the verdict, with its report if that is stored.
     pub(super) account: Option<(Account, Option<Report>)>,
+    /// What was built with the release, if the file is flagged.
+    pub(super) builds: Option<BuiltWith>,
     pub(super) checkpoint: String,
 }
 
@@ -42,7 +45,8 @@ impl ArtifactData {
         }
         let checkpoint = String::from_utf8_lossy(&store.log().shown().note).into_owned();
         let account = view.as_ref().and_then(|view| account(store, &view.verdict, &found));
-        Ok(Self { artifact, view, found, reports, account, checkpoint })
+        let builds = view.as_ref().map_or(Ok(None), |view| BuiltWith::of_verdict(store, &view.verdict))?;
+        Ok(Self { artifact, view, found, reports, account, builds, checkpoint })
     }
 
     /// The track record of the result that the verdict's headline comes from.

@@ -10,7 +10,8 @@ use super::home::why;
 use super::layout::{artifact_path, columns, decision_badge, decision_cell, feed_path, package_path, state_name, tally, undecided_cell};
 use super::listed::Listed;
 use super::package_data::{Package, STRIP_MAX};
-use super::words;
+use super::{inputs, words};
+use crate::verdicts::built_with::BuiltWith;
 
 /// Files that the table names for each release.
 const FILES_NAMED: usize = 4;
@@ -21,7 +22,7 @@ impl Package {
         if version.is_empty() { name } else { format!("{name} {version}") }
     }
 
-    pub(super) fn render(&self, advised: &Advised, comparisons: &Comparisons) -> Markup {
+    pub(super) fn render(&self, advised: &Advised, comparisons: &Comparisons, builds: Option<&BuiltWith>) -> Markup {
         let (name, version) = words::package(&self.asked);
         let all = self.asked.without_version();
         // The verdicts of other releases are left out then, so that nobody takes them for this one's.
@@ -46,6 +47,7 @@ impl Package {
                 }
             }
             (comparisons.render())
+            (inputs::built_with(builds))
             section aria-labelledby="affected" {
                 h2 id="affected" { "If this package is compromised" }
                 p { "Find everything that was built with it or from it:" }

@@ -12,6 +12,7 @@ use super::listed::{Answer, Listed};
 use super::words;
 use crate::store::rows::{ArtifactKey, SlotKey, VerdictRow, flag_bit, unqualified};
 use crate::store::{Budget, Store, StoreError};
+use crate::verdicts::built_with::BuiltWith;
 
 /// Files that are read of a package.
 const FILES_READ_MAX: usize = 1_000;
@@ -139,6 +140,11 @@ impl Package {
     /// The release that was asked for, if there are results about it.
     pub(super) fn chosen(&self) -> Option<usize> {
         self.asked.version().and_then(|version| self.releases.iter().position(|release| release.version == version))
+    }
+
+    /// Finds what was built with the release that was asked for, if that is flagged.
+    pub(super) fn built_with(&self, store: &Store) -> Result<Option<BuiltWith>, StoreError> {
+        self.chosen().and_then(|at| self.gravest.get(&at)).map_or(Ok(None), |listed| BuiltWith::of_verdict(store, &listed.view.verdict))
     }
 
     /// Returns the decision about the release at a place of the list.

@@ -46,7 +46,7 @@ pub(super) async fn feed(State(app): State<App>, OriginalUri(uri): OriginalUri, 
         let wanted = in_force(&policy, &known).filter(|bulletin| filter.wants(bulletin)).take(LOOKS_MAX);
         for bulletin in without_verdicts(store, wanted, ENTRIES_MAX)? {
             let time = bulletin.time(started);
-            found.push(News::Advised(bulletin, time));
+            found.push(News::Advised(bulletin, time, None));
         }
         found.sort_by_key(|news| Reverse(news.time()));
         Ok(found)
@@ -80,8 +80,8 @@ fn entry(coordinator: &str, news: &News) -> Markup {
             (format!("verdict:{}", view.log_index), view.verdict.state, view.verdict.alarm())
         }
         News::Advised(..) | News::Withdrawn(..) => (news.id(), VerdictState::Compromised, Some(Severity::Critical)),
-        // The state of the backup is not news about a package.
-        News::Backup(..) => return html! {},
+        // Only alert destinations get these.
+        News::Backup(..) | News::Tainted(_) => return html! {},
     };
     html! {
         entry {

@@ -77,7 +77,7 @@ pub(super) async fn watch(State(app): State<App>, headers: HeaderMap, query: Pai
     // Before the first verdict, so that a client that loses its connection meanwhile goes on from here.
     let first = place(&follower).retry(COME_BACK_AFTER);
     let standing = of_policy(&app.policy).filter(|bulletin| with_advisories && filter.wants(bulletin));
-    let standing: Vec<_> = standing.map(|bulletin| with_news(Event::default(), &News::Advised(bulletin, app.started))).collect();
+    let standing: Vec<_> = standing.map(|bulletin| with_news(Event::default(), &News::Advised(bulletin, app.started, None))).collect();
     let read = Arc::new(if filter.early { Filter::default() } else { filter.clone() });
     let (policy, store) = (Arc::clone(&app.policy), Arc::clone(app.store()));
     let reloads = app.ingest.reloads();
@@ -124,7 +124,7 @@ impl Reader {
                     let is_wanted = |news: &News| self.with_advisories && news.bulletin().is_some_and(|one| self.filter.wants(one));
                     break News::of_declaration(&declared, &self.policy, &self.store).filter(is_wanted);
                 }
-                Some(Step::Passed) => break None,
+                Some(Step::Passed | Step::BuildWithout(_)) => break None,
                 None => return Ok(None),
             }
         };
@@ -137,7 +137,7 @@ impl Reader {
         if self.with_advisories {
             let known: BTreeSet<_> = of_policy(&self.policy).map(|bulletin| bulletin.key()).collect();
             let added = of_policy(&policy).filter(|bulletin| !known.contains(&bulletin.key()) && self.filter.wants(bulletin));
-            self.advised.extend(added.map(|bulletin| News::Advised(bulletin, at)));
+            self.advised.extend(added.map(|bulletin| News::Advised(bulletin, at, None)));
         }
         self.policy = policy;
     }

@@ -314,6 +314,11 @@ pub fn for_shell(word: &str) -> String {
     if is_plain { word.to_owned() } else { format!("'{}'", word.replace('\'', r"'\''")) }
 }
 
+/// Returns the command that signs an advisory against a file that a compromised tool has changed.
+pub fn advise_command(digest: Digest) -> String {
+    format!("quorate incident advise --digest {digest} --direct --id ID --reason 'changed by a compromised tool' --key FILE")
+}
+
 /// Returns a short ID for a set of findings, each given as the command that accepts it. `--accept-all` accepts only what has been reviewed.
 pub fn findings_id(commands: impl Iterator<Item = String>) -> String {
     let commands: Vec<_> = commands.collect::<std::collections::BTreeSet<_>>().into_iter().collect();

@@ -232,7 +232,7 @@ fn item(item: &Item<'_>, name: &str, lines: Lines) -> Markup {
     }
 }
 
-fn diff_block(diff: &str) -> Markup {
+pub(crate) fn diff_block(diff: &str) -> Markup {
     let count = words::diff_lines(diff).count();
     html! {
         pre.diff tabindex="0" {

@@ -154,7 +154,7 @@ fn changes(changes: &[SharedChange<'_>], differences: &[SharedDifference], paint
 }
 
 /// Adds an escaped line of a diff. A plus line is one that only the published file has.
-fn diff_line(text: &mut String, line: &str, paint: Paint) {
+pub(crate) fn diff_line(text: &mut String, line: &str, paint: Paint) {
     let _ = writeln!(text, "    | {}", paint.tone(if line.starts_with('+') { Tone::Bad } else { Tone::Faint }, line));
 }
 

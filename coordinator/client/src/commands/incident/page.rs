@@ -8,9 +8,11 @@ use quorate_report::text::{count, plain};
 
 use super::record::Count;
 use super::standing::{Decision, Standing};
+use super::taint::Tainted;
 use super::{Report, paths};
 use crate::commands::affected::export;
 use crate::commands::affected::list::AffectedArtifact;
+use crate::commands::compare::diff_block;
 use crate::log::declarations::LoggedDeclaration;
 use crate::output::exit::Exit;
 
@@ -161,12 +163,24 @@ fn artifact(affected: &AffectedArtifact, decision: &Decision, proven: &BTreeSet<
             @if decision.standing == Standing::Cleared && affected.state == quorate_tally::State::Compromised {
                 p.detail { "An advisory still blocks it. The notes of this report say how to end that." }
             }
+            @if let Some(tainted) = &decision.tainted { (taint(tainted)) }
             @if !way.is_empty() { p.detail { "through " (plain(&way.join(" → "))) } }
             p.detail {
                 "proofs"
                 @for (what, path) in paths.filter(|(_, path)| proven.contains(path)) { " · " a href=(path) { (what) } }
             }
         }
+    }
+}
+
+/// The lines that only the published file has, and how to block it.
+fn taint(tainted: &Tainted) -> Markup {
+    html! {
+        @for changed in &tainted.differences {
+            p.detail { code.break { (plain(&changed.member)) } }
+            @if !changed.lines.is_empty() { (diff_block(&changed.lines.join("\n"))) }
+        }
+        @if let Some(command) = &tainted.command { p.detail { "Only an advisory blocks it: " code.break { (command) } } }
     }
 }
 

@@ -7,11 +7,13 @@ use std::collections::BTreeSet;
 
 use quorate_proto::Digest;
 use quorate_proto::declaration::VerifiedDeclaration;
-use quorate_tally::{State, explain};
+use quorate_proto::result::{Outcome, RebuildResult};
+use quorate_tally::{State, explain, taint};
 use quorate_verify::assess::{Subject, assess};
 use quorate_verify::session::Session;
 use serde::Serialize;
 
+use super::taint::Tainted;
 use crate::commands::affected::list::AffectedArtifact;
 use crate::commands::affected::proof::Prover;
 use crate::input::criteria::{Commit, Criterion};
@@ -20,7 +22,7 @@ use crate::input::criteria::{Commit, Criterion};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub(super) enum Standing {
-    /// Builds without it give another file.
+    /// Builds without it give other code.
     Condemned,
     /// There are too few builds without it.
     Open,
@@ -32,6 +34,10 @@ pub(super) enum Standing {
 #[derive(Debug)]
 pub(super) struct Decision {
     pub(super) standing: Standing,
+    /// What is in the file, if it is tainted.
+    pub(super) tainted: Option<Tainted>,
+    /// Whether requested builds without it differ from the published file, but not in code.
+    pub(super) differs_harmlessly: bool,
     /// The signed provenances of builds without it.
     pub(super) provenances: BTreeSet<Digest>,
     /// Number of results that decide nothing, because nobody knows what their builds used.
@@ -81,17 +87,26 @@ impl Decision {
             }
             without.push(statement.clone());
         }
-        let states = explain(&session.trust.policy, &affected.artifact, &without, evidence.circumstances(session.times.as_of)).states;
+        // Another version of a tool may well write other metadata.
+        let is_harmless = |result: &RebuildResult| {
+            result.is_ordered() && matches!(result.outcome, Outcome::Different { .. }) && !taint::differs_in_code(result)
+        };
+        let differs_harmlessly = without.extract_if(.., |statement| is_harmless(statement.result())).count() > 0;
+        let (policy, circumstances) = (&session.trust.policy, evidence.circumstances(session.times.as_of));
+        let differing = taint::evidence(policy, &affected.artifact, &without, circumstances.declarations);
+        let states = explain(policy, &affected.artifact, &without, circumstances).states;
         // An advisory in the user's own policy condemns nothing either.
         let by_builds = states.iter().find(|step| step.applies && step.state != State::Compromised);
         let standing = match by_builds.map(|step| step.state) {
+            _ if !differing.is_empty() => Standing::Condemned,
             Some(State::Reproduced | State::Equivalent) => Standing::Cleared,
             Some(State::Suspect) => Standing::Condemned,
             // Nothing that made it affected is left. Whether enough operators rebuilt it is not this incident's question.
             _ if used.is_empty() => Standing::Cleared,
             _ => Standing::Open,
         };
-        Ok(Self { standing, provenances, undecided, doubtful })
+        let tainted = if standing == Standing::Condemned { Some(Tainted::of(&session.server, affected, &differing).await) } else { None };
+        Ok(Self { standing, tainted, differs_harmlessly, provenances, undecided, doubtful })
     }
 }
 
@@ -112,7 +127,7 @@ impl Standing {
 
     pub(super) const fn meaning(self) -> &'static str {
         match self {
-            Self::Condemned => "builds without it give another file",
+            Self::Condemned => "builds without it give other code",
             Self::Open => "too few builds without it",
             Self::Cleared => "builds without it give the published file, or it was built with cleared files",
         }

@@ -1,0 +1,43 @@
+//! Renders what a compromised input means: the releases that were built with it, and a file that it has changed.
+
+use maud::{Markup, html};
+
+use super::layout::package_path;
+use super::words;
+use crate::verdicts::built_with::BuiltWith;
+use crate::verdicts::taint::Taint;
+
+/// The longest name of a release or file that is shown, and the longest command, in characters.
+const NAME_CHARS: usize = 300;
+const COMMAND_CHARS: usize = 2_000;
+
+/// Renders the releases that were built with a flagged package, or nothing if there are none.
+pub(super) fn built_with(builds: Option<&BuiltWith>) -> Markup {
+    html! {
+        @if let Some(builds) = builds {
+            section aria-labelledby="built-with" {
+                h2 id="built-with" { "Releases that were built with it" }
+                p { "Their rebuilds installed it too, so a match does not show that it has left them unchanged." }
+                ul class="break" {
+                    @for release in &builds.releases { li { a href=(package_path(release)) { (words::plain(&release.to_string(), NAME_CHARS)) } } }
+                    @if builds.truncated { li { "and more" } }
+                }
+                p { "Request their rebuilds without it:" }
+                pre tabindex="0" { code { (words::plain(&builds.command, COMMAND_CHARS)) } }
+            }
+        }
+    }
+}
+
+/// Renders the warning about a tainted file that no advisory blocks yet.
+pub(super) fn taint(taint: &Taint) -> Markup {
+    let without = taint.without.iter().map(String::as_str).collect::<Vec<_>>().join(", ");
+    html! {
+        section class="banner d-fail" aria-label="Tainted" {
+            div class="big" { strong { "Tainted" } }
+            p class="meaning break" { "This file has code that a quorum of rebuilds does not produce without " (words::plain(&without, NAME_CHARS)) "." }
+            p { "Those rebuilds were requested, so they change no verdict. Review " a href="#differences" { "the differences" } ", and block the file with an advisory:" }
+            pre tabindex="0" { code { (taint.command) } }
+        }
+    }
+}
