@@ -5,6 +5,7 @@
   oracle    If a mutated package passes as checked, the real installer installs the code of its commit.
   changes   If a change to a project passes with --since, the real installer still installs the pinned code.
   evidence  A cache, another directory, a coordinator or a pack never turns a failure into a pass.
+  rebuilds  A payload in a young input of a build, or in a new step of its workflow, gets no better result through a rebuild.
 
 The exit code is 1 if a property is violated, and 2 if a control has failed or an installer is missing. The tests need Linux.
 """
@@ -22,10 +23,13 @@ import changes
 import evidence
 import faults
 import oracle
+import rebuilds
 from bench import Run, SetupError
 
 # With seed 2, each of these fails for the programs of commit 8d6e99f4. Check that again after a change of the mutations.
 PROPERTIES = {"faults": faults.check, "oracle": oracle.check, "changes": changes.check, "evidence": evidence.check}
+# With any seed, this one fails for the programs of commit 73611e24.
+PROPERTIES["rebuilds"] = rebuilds.check
 
 
 def seed_of_commit() -> int:
