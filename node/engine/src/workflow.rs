@@ -173,17 +173,17 @@ impl Publication {
         self.needed.iter().chain([&self.job])
     }
 
-    /// Describes each thing that a rebuild may take from the workflow, so that two versions of it can be compared.
+    /// Describes the steps up to the one that publishes, in order, so that two versions of a workflow can be compared.
     ///
-    /// The version of an action is left out, because the action is checked as an input. So are GitHub's own actions, which never run.
+    /// The version of an action is left out, because the action is checked as an input. So are the inputs of GitHub's own actions,
+    /// which a rebuild never runs.
     pub(crate) fn effects(&self) -> Vec<String> {
-        let of_step = |Step { variables, options, work, .. }: &Step| match work {
-            Work::Uses { action, .. } if action.starts_with("actions/") => None,
-            Work::Uses { action, inputs, .. } => Some(format!("{:?}", (variables, options, action, inputs))),
-            Work::Run { .. } => Some(format!("{:?}", (variables, options, work))),
+        let of_step = |Step { condition, variables, options, work }: &Step| match work {
+            Work::Uses { action, .. } if action.starts_with("actions/") => action.clone(),
+            Work::Uses { action, inputs, .. } => format!("{:?}", (condition, variables, options, action, inputs)),
+            Work::Run { .. } => format!("{:?}", (condition, variables, options, work)),
         };
-        let of_publishing = format!("{:?}", (&self.publish.variables, &self.publish.folder));
-        self.jobs().flat_map(|job| &job.steps).filter_map(of_step).chain([of_publishing]).collect()
+        self.jobs().flat_map(|job| &job.steps).map(of_step).chain([format!("{:?}", self.publish)]).collect()
     }
 
     /// The version of a tool in the last job that sets it up.

@@ -23,6 +23,22 @@ fn pairs(variables: &Variables) -> String {
 }
 
 #[test]
+fn effects_change_with_any_step_but_not_with_the_version_of_an_action() {
+    let effects = |steps: &[&str]| {
+        let text = job(&[steps, &["run: npm publish"]].concat().join("\n      - "));
+        read(PackageType::Npm, &[(RELEASE, &text)])[0].effects()
+    };
+    let (build, stamp, tool) = ("run: npm run build", "run: echo x >> index.js", "uses: acme/tool@v1");
+    let usual = effects(&[stamp, build, tool]);
+    assert_eq!(effects(&[stamp, build, "uses: acme/tool@v2"]), usual);
+    let dormant = "{ if: false, run: echo x >> index.js }";
+    let upload = "uses: actions/upload-artifact@v4";
+    for changed in [&[build, stamp, tool][..], &[stamp, tool], &[dormant, build, tool], &[stamp, build, tool, upload]] {
+        assert_ne!(effects(changed), usual, "{changed:?}");
+    }
+}
+
+#[test]
 fn needed_jobs_come_first_with_their_tools_and_variables() {
     let text = r#"
 on: push

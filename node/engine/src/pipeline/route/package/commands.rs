@@ -1,8 +1,6 @@
-//! Doubts a build that ran new steps of the release workflow, because one line there could otherwise get any payload verified.
+//! Doubts a build that ran a changed release workflow, because one line there could otherwise get any payload verified.
 //!
 //! SPEC source-comparison: When a rebuild counts.
-
-use std::collections::BTreeSet;
 
 use quorate_inspect::memory::PreviousRelease;
 use quorate_inspect::source::ResolveError;
@@ -16,7 +14,7 @@ use crate::pipeline::uncounted::Doubt;
 use crate::workflow::{Publication, Texts};
 
 impl<E: PackageEcosystem> PackageRoute<'_, E> {
-    /// Returns a doubt if the build's workflow has a step that an earlier release lacked, for as long as the release would not pass without
+    /// Returns a doubt if the build's workflow differs from that of an earlier release, for as long as the release would not pass without
     /// the rebuild. So such a match clears no failure and ends no hold, but causes none.
     pub(super) async fn doubt_about_commands(&self) -> Result<Option<Doubt>, RebuildError> {
         let of_workflow = [WORKFLOW_COMMANDS, WORKFLOW_ACTION, WORKFLOW_VARIABLES];
@@ -30,22 +28,22 @@ impl<E: PackageEcosystem> PackageRoute<'_, E> {
         let problem = Box::pin(self.engine.problem_without_rebuild(self.target.release, self.released_at())).await;
         Ok(problem.map(|(problem, recheck_at)| Doubt {
             subject: "the release workflow".to_owned(),
-            reason: format!("its release workflow has steps that {version} did not have, and the release {problem}"),
+            reason: format!("its release workflow has changed since {version}, and the release {problem}"),
             recheck_at,
         }))
     }
 
-    /// Returns the version of a previous release whose workflow lacks one of the `steps`.
+    /// Returns the version of a previous release whose workflow has other `steps`.
     ///
     /// It looks back to the first release that is settled, so that an attacker gains nothing by making two releases in a row.
-    async fn release_with_other_steps(&self, steps: &BTreeSet<String>) -> Result<Option<String>, RebuildError> {
+    async fn release_with_other_steps(&self, steps: &[String]) -> Result<Option<String>, RebuildError> {
         let previous = if self.case().has_looked_back {
             self.comparison.previous.clone()
         } else {
             Box::pin(self.comparison.with_previous_releases()).await?.previous
         };
         for PreviousRelease { version, repository, commit, published_at, .. } in previous.iter() {
-            if !steps.is_subset(&self.steps_of(repository, commit).await?) {
+            if steps != self.steps_of(repository, commit).await? {
                 return Ok(Some(version.clone()));
             }
             if published_at.is_some_and(|time| time.plus(SETTLED_AGE) <= self.released_at()) {
@@ -56,10 +54,10 @@ impl<E: PackageEcosystem> PackageRoute<'_, E> {
     }
 
     /// Describes the steps that the release workflows of a commit take before they publish. A commit that is gone has none.
-    async fn steps_of(&self, repository: &str, commit: &str) -> Result<BTreeSet<String>, RebuildError> {
+    async fn steps_of(&self, repository: &str, commit: &str) -> Result<Vec<String>, RebuildError> {
         let context = &self.engine.context;
         let found = context.git.with_commit(repository, commit, &context.cache).await?;
-        let Some((repository, kind)) = found.zip(self.target.release.package.kind()) else { return Ok(BTreeSet::new()) };
+        let Some((repository, kind)) = found.zip(self.target.release.package.kind()) else { return Ok(Vec::new()) };
         let texts = Texts::of_commit(&repository, commit).await.map_err(ResolveError::from)?;
         Ok(texts.publications(kind).iter().flat_map(Publication::effects).collect())
     }
