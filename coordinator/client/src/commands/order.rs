@@ -115,7 +115,8 @@ pub(crate) async fn run(session: &Session, args: &Args, format: Format, paint: P
     let mut signed = new.sign(&releases, session.times.clock)?;
     let draft = new.draft(&signed, &releases);
     if !new.yes && !agreed(&draft)? {
-        notes.push("nothing was ordered, because nobody agreed: `--yes` sends this without asking".to_owned());
+        let place = if new.affected.is_empty() { "" } else { ", if it stands before `--affected`" };
+        notes.push(format!("nothing was ordered, because nobody agreed: `--yes` sends this without asking{place}"));
         signed.clear();
     }
     for (sent, order) in signed.iter().enumerate() {
@@ -134,7 +135,10 @@ impl New {
         } else {
             let question = Question::parse(&self.affected).unwrap_or_else(|error| error.exit());
             let list = search::ask(session, &question.args).await?;
-            (list.artifacts.iter().map(|affected| file_of(&affected.artifact)).collect(), list.notes())
+            // A search for a tool also finds the tool itself, which nobody can build without it.
+            let tools: Vec<_> = self.without.iter().map(Releases::purl).collect::<Result<_, _>>()?;
+            let files = list.artifacts.iter().map(|affected| file_of(&affected.artifact));
+            (files.filter(|file| !tools.iter().any(|tool| tool.is_same_release(file))).collect(), list.notes())
         };
         let (elsewhere, mut releases): (Vec<_>, Vec<_>) =
             found.into_iter().partition(|release| release.qualifier("repository_url").is_some());
