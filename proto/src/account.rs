@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::attested::Attested;
 use crate::module_sum::SumEntry;
-use crate::result::{Outcome, Source, SourceKind};
+use crate::result::{Assist, Outcome, Source, SourceKind, uncounted};
 use crate::track_record::{TrackRecord, Weight};
 use crate::{Digest, ModuleSum, Purl};
 
@@ -330,6 +330,16 @@ impl Account {
             Some(clauses) if is_unverified_build => self.with_clauses(unverified(), "and", &clauses),
             Some(clauses) => self.headline_of(version, outcome, source, &clauses),
         }
+    }
+
+    /// Returns the headline of a result whose build [does not count](crate::result::uncounted), where the words of its conclusion would
+    /// be wrong. `None` for any other result. Verdicts have this text since `quorate-tally/16`.
+    pub fn headline_if_uncounted(&self, version: &str, assists: &[Assist]) -> Option<String> {
+        let is_stand_in = matches!(self.plain_conclusion(), Conclusion::NotRebuilt | Conclusion::TooDifferent);
+        let reason = uncounted::because(assists).filter(|_| is_stand_in)?;
+        let clauses = self.track_record.as_ref().map(TrackRecord::clauses).unwrap_or_default();
+        let standing = self.with_clauses(format!("{version} is not verified"), "and", &clauses);
+        Some(format!("{standing}. Its rebuild does not count, because {reason}"))
     }
 
     fn headline_of(&self, version: &str, outcome: &Outcome, source: Option<&Source>, clauses: &[String]) -> String {

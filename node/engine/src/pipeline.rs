@@ -33,6 +33,7 @@ use std::time::{Duration, SystemTime};
 
 pub use compared::ComparisonDetails;
 use futures::future::BoxFuture;
+pub use inputs::has_blocked_input;
 use quorate_inspect::definition::{DefinitionError, Definitions, Settings};
 pub use quorate_inspect::git::Forges;
 use quorate_inspect::git::GitAccess;

@@ -257,7 +257,7 @@ async fn run_tasks(args: &Args, audit: &Audit, tasks: Vec<Task>) -> anyhow::Resu
         eprintln!("note: {} of {all} packages have results from earlier runs; `--again` repeats failures", settled.len() - packed);
     }
     if !waiting.is_empty() {
-        eprintln!("note: an earlier run found no commit or no result for {}; `--again` tries now", count(waiting.len(), "package"));
+        eprintln!("note: an earlier run found no commit, no tag or no result for {}; `--again` tries now", count(waiting.len(), "package"));
     }
     let mut failures: Failures =
         waiting.into_iter().filter_map(|task| Some((task.package.clone(), audit.memo.failure(&task.package)?))).collect();

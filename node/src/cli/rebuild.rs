@@ -195,7 +195,9 @@ pub(super) fn exit_code(finding: &Finding) -> u8 {
 pub(super) fn headline(finding: &Finding) -> Option<String> {
     let is_telling = |account: &&Account| account.conclusion != Conclusion::NoObjection || account.departure().is_some();
     let account = finding.account.as_deref().filter(is_telling)?;
-    Some(account.headline_with(finding.package.version().unwrap_or_default(), &finding.outcome, finding.source.as_ref()))
+    let version = finding.package.version().unwrap_or_default();
+    let uncounted = account.headline_if_uncounted(version, &finding.assists);
+    Some(uncounted.unwrap_or_else(|| account.headline_with(version, &finding.outcome, finding.source.as_ref())))
 }
 
 /// The result as `--format json` prints it.

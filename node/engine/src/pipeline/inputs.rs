@@ -25,6 +25,7 @@ use crate::finding::Finding;
 use crate::proxy::describe;
 use notes::Notes;
 pub(super) use reports::Reports;
+pub use reports::has_blocked_input;
 pub(super) use standing::SETTLED_AGE;
 use standing::{Scan, Times};
 

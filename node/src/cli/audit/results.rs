@@ -10,13 +10,16 @@ use std::time::{Duration, SystemTime};
 
 use anyhow::Context as _;
 use quorate_engine::ecosystem::MISSING_IMAGE;
+use quorate_engine::pipeline::has_blocked_input;
 use quorate_node::attest::{Finding, Place};
 use quorate_node::blob::BlobStore;
 use quorate_node::feed::{self, FeedError, Feeds, Own, Word, record};
 use quorate_node::key;
 use quorate_proto::account;
 use quorate_proto::declaration::VerifiedDeclaration;
+use quorate_proto::dsse::Envelope;
 use quorate_proto::entry::VerifiedEntry;
+use quorate_proto::provenance::{BLOB_BYTES_MAX, Provenance};
 use quorate_proto::result::{NotAttemptedReason, Outcome, RebuildResult, SourceKind, uncounted};
 use quorate_proto::statement::{Statement, Subject};
 use quorate_proto::verified::{FeedItem, VerifiedStatement};
@@ -77,7 +80,10 @@ impl Results {
         let policy = policy.with_vouches_of(&advice.policy);
         let vouches = advice.vouches.clone();
         let items = feeds.own_items(0, usize::MAX)?;
-        let signed = items.into_iter().filter_map(|item| Signed::verify(item, operator)).collect();
+        let signed = items.into_iter().filter_map(|item| Signed::verify(item, operator));
+        let has_advisories = !advice.advisories.with_those_of(&advice.policy).is_empty();
+        let signed =
+            signed.filter(|one| !(has_advisories && is_match_with_blocked_input(one.statement.result(), &blobs, advice))).collect();
         Ok(Self { feeds: Some(feeds), blobs, key, operator, certificate, policy, vouches, signed: Mutex::new(signed) })
     }
 
@@ -279,6 +285,16 @@ impl Signed {
         let statement = entry.result()?.clone();
         Some(Self { is_due: may_change(statement.result(), SystemTime::now().into()), statement, item })
     }
+}
+
+/// Whether a result is a match whose build used an input that has an advisory by now. Such a match no longer counts.
+fn is_match_with_blocked_input(result: &RebuildResult, blobs: &BlobStore, advice: &Advice) -> bool {
+    let read = |digest| {
+        let envelope = Envelope::parse(&blobs.get(digest).ok()??, BLOB_BYTES_MAX).ok()?;
+        Statement::<Provenance>::parse(envelope.payload()).ok()
+    };
+    let provenance = result.provenance.filter(|_| result.outcome.reproduces()).and_then(read);
+    provenance.is_some_and(|signed| has_blocked_input(&signed.predicate, &result.package, &advice.advisories, &advice.policy))
 }
 
 /// Whether another try may give another result: a source may have turned up, or the inputs of its build may have settled.

@@ -11,7 +11,7 @@ use quorate_lockfile::Entry;
 use quorate_lockfile::target::Choice;
 use quorate_node::attest::Finding;
 use quorate_proto::account::{Account, Conclusion};
-use quorate_proto::result::Outcome;
+use quorate_proto::result::{Outcome, uncounted};
 use quorate_proto::track_record::Weight;
 use quorate_proto::{Digest, Purl, Timestamp};
 use quorate_report::{Facts, PackageResult, Substitute};
@@ -250,7 +250,8 @@ impl Task {
     fn sign(&mut self, finding: Finding) -> anyhow::Result<()> {
         files::require_available(&finding.outcome)?;
         let accusation = finding.account.as_ref().map(|account| account.conclusion).filter(|conclusion| conclusion.accuses());
-        self.words.insert(accusation.map_or(finding.outcome.class(), Conclusion::name));
+        let outcome = if uncounted::because(&finding.assists).is_some() { "does not count" } else { finding.outcome.class() };
+        self.words.insert(accusation.map_or(outcome, Conclusion::name));
         self.words.extend(finding.account.as_deref().and_then(Account::departure).map(Weight::name));
         self.published = self.published.max(finding.registry.published_at);
         self.audit.results.sign(finding)

@@ -4,7 +4,7 @@ use quorate_engine::finding::Finding;
 use quorate_engine::pipeline::{Place, RebuildError};
 use quorate_proto::PackageType;
 use quorate_proto::account::{Account, Conclusion};
-use quorate_proto::result::{Assist, NotAttemptedReason, Outcome};
+use quorate_proto::result::{Assist, NotAttemptedReason, Outcome, uncounted};
 use quorate_proto::track_record::{Departure, DepartureKind};
 use quorate_report::text::{with_causes, word};
 use serde::Serialize;
@@ -165,6 +165,9 @@ fn of_outcome(release: &Release<'_>, members: &str) -> String {
         }
         Outcome::NotAttempted { reason: NotAttemptedReason::TooLarge } => "nodes rebuild no file this large: split the package".to_owned(),
         Outcome::NotAttempted { .. } => "build with the ecosystem's usual tools, from a manifest that the commit has".to_owned(),
+        Outcome::SourceUnavailable { summary } if uncounted::because(&release.finding.assists).is_some() => {
+            format!("make the commit install and build from the registry alone, with its lock file unchanged: {summary}")
+        }
         _ => format!("commit the package's manifest with this name and version, and {}", release.push()),
     }
 }

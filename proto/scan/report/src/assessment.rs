@@ -32,6 +32,9 @@ pub struct Assessment {
     /// A few words on why the code is unchecked, such as `compiled`.
     #[serde(skip)]
     pub unchecked_kind: Option<&'static str>,
+    /// Why this machine's rebuild of the package does not count, as a clause that can follow "because".
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub uncounted_rebuild: Option<String>,
     /// The network or pack whose attestations have replaced a check on this machine.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub answered_by: Option<crate::AnsweredBy>,

@@ -4,6 +4,7 @@ use std::sync::{PoisonError, RwLock};
 
 use quorate_inspect::git::Direct;
 use quorate_proto::Purl;
+use quorate_proto::provenance::Provenance;
 use quorate_registries::osv::{Osv, Records, TIME_LIMIT, configured_server};
 use quorate_registries::private;
 use quorate_tally::Policy;
@@ -28,6 +29,18 @@ impl Engine {
     }
 }
 
+/// Returns whether a build of `release` has fetched a file that an advisory blocks. The advisory may be newer than the build.
+pub fn has_blocked_input(provenance: &Provenance, release: &Purl, advisories: &Advisories, policy: &Policy) -> bool {
+    let mut inputs = provenance.build_definition.resolved_dependencies.iter().filter_map(|file| Input::of_file(file, release));
+    inputs.any(|input| !advisories.against(policy, input.question()).is_empty())
+}
+
+impl Input {
+    fn question(&self) -> Question<'_> {
+        Question { package: Some(&self.package), file: self.file.as_ref(), digest: Some(self.digest) }
+    }
+}
+
 impl Reports {
     pub(in crate::pipeline) fn new(context: &Context) -> Result<Self, RebuildError> {
         let reaches_public_hosts = context.git.direct.unless_forbidden() == Direct::Clone;
@@ -40,8 +53,7 @@ impl Reports {
         let records = self.malware_records(inputs.iter().map(|input| input.package.clone()).collect()).await;
         let (advisories, policy) = (self.advisories.read().unwrap_or_else(PoisonError::into_inner), Policy::without_operators());
         let report = |input: &&Input| {
-            let question = Question { package: Some(&input.package), file: input.file.as_ref(), digest: Some(input.digest) };
-            let advisory = advisories.against(&policy, question).first().map(|notice| format!("has the advisory {}", notice.id));
+            let advisory = advisories.against(&policy, input.question()).first().map(|notice| format!("has the advisory {}", notice.id));
             advisory.or_else(|| Some(format!("has the malware record {}", records.get(&input.package)?.first()?)))
         };
         inputs.iter().map(report).collect()

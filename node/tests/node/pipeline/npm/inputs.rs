@@ -32,6 +32,16 @@ async fn finding_of(engine: &Engine) -> Finding {
     engine.rebuild(&Job::of("pkg:npm/demo@1.0.0".parse().unwrap()), &Silent).await.unwrap()
 }
 
+fn node(release: &Release, arguments: &[&str]) -> tokio::process::Command {
+    let folder = release.bench.folder.path();
+    let mut node = tokio::process::Command::new(env!("CARGO_BIN_EXE_quorate-node"));
+    node.args(arguments).args(["--machine-toolchains", "--no-debian", "--cache-dir=cache"]).current_dir(folder);
+    node.arg(format!("--registry=npm={}", release.bench.config.registries["npm"]));
+    node.arg(format!("--git-mirror=https://github.com/={}/{{owner}}+{{name}}", folder.display()));
+    node.env("QUORATE_GIT_DIRECT", "never").env("QUORATE_OSV", "off");
+    node
+}
+
 #[track_caller]
 fn assert_uncounted(finding: &Finding, reason: &str, recheck_at: Option<&str>) {
     assert!(matches!(finding.outcome, Outcome::SourceUnavailable { .. }), "{:?}", finding.outcome);
@@ -47,6 +57,8 @@ async fn a_match_waits_for_a_young_locked_input_and_is_not_built_again() {
     assert_uncounted(&waiting, reason, Some("2024-06-02T00:00:00Z"));
     let account = waiting.account.as_ref().unwrap();
     assert_eq!((account.conclusion, account.members.rebuilt), (Conclusion::NotRebuilt, 0));
+    let headline = account.headline_if_uncounted("1.0.0", &waiting.assists).unwrap();
+    assert!(headline.starts_with("1.0.0 is not verified") && headline.ends_with(reason), "{headline}");
     assert_eq!(fetched(&waiting), ["pkg:npm/helper@1.1.0"], "an incident about the input must find the release");
     assert!(waiting.seconds.contains_key("build"));
 
@@ -107,12 +119,24 @@ async fn a_malware_record_unsettles_an_input_of_any_age() {
     };
     tokio::spawn(async move { axum::serve(listener, Router::new().route("/v1/querybatch", axum::routing::post(answer))).await });
 
-    let folder = release.bench.folder.path();
-    let mut node = tokio::process::Command::new(env!("CARGO_BIN_EXE_quorate-node"));
-    node.args(["rebuild", "pkg:npm/demo@1.0.0", "--machine-toolchains", "--no-debian", "--cache-dir"]).arg(folder.join("cache"));
-    node.arg(format!("--registry=npm={}", release.bench.config.registries["npm"]));
-    node.arg(format!("--git-mirror=https://github.com/={}/{{owner}}+{{name}}", folder.display()));
-    let ended = node.env("QUORATE_OSV", osv).env("QUORATE_GIT_DIRECT", "never").output().await.unwrap();
+    let ended = node(&release, &["rebuild", "pkg:npm/demo@1.0.0"]).env("QUORATE_OSV", osv).output().await.unwrap();
     let report = String::from_utf8_lossy(&ended.stdout);
     assert!(ended.status.code() == Some(3) && report.contains("helper 1.0.0, which has the malware record MAL-2024-1"), "{ended:?}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_later_advisory_takes_back_the_match_of_an_earlier_audit() {
+    let Some(release) = published("helped by 1.0.0\n", Some(&helpers()[0]), helpers()).await else { return };
+    let audit = async |policy: &str| {
+        let operator = quorate_proto::SecretKey::from_seed(&[1; 32]).operator_id();
+        let text = format!("version = 7\nthreshold = 1\n[[operator]]\nname = 'alice'\nkey = '{operator}'\n{policy}");
+        std::fs::write(release.bench.folder.path().join("policy.toml"), text).unwrap();
+        let arguments = ["audit", "npm:demo@1.0.0", "--dir=audit", "--policy=policy.toml"];
+        let ended = node(&release, &arguments).output().await.unwrap();
+        (ended.status.code(), String::from_utf8_lossy(&[ended.stdout, ended.stderr].concat()).into_owned())
+    };
+    let (code, report) = audit("").await;
+    assert_eq!(code, Some(0), "{report}");
+    let (code, report) = audit("[[advisory]]\nid = 'TEAM-1'\npackage = 'pkg:npm/helper@1.0.0'\nreason = 'a backdoor'\n").await;
+    assert!(code != Some(0) && report.contains("helper 1.0.0, which has the advisory TEAM-1"), "{report}");
 }

@@ -24,6 +24,7 @@ pub(super) fn of(decided: &Decided<'_>, project: &Project, baseline: Option<&Pat
     let worst = worst.filter(|_| matches!(result.state(), RowState::Verdict(_)));
     assessment.evidence = worst.map(evidence);
     assessment.unchecked_kind = worst.filter(|file| evidence(file) == CodeEvidence::Unchecked).and_then(unchecked_kind);
+    assessment.uncounted_rebuild = worst.and_then(CheckedFile::uncounted_because).map(str::to_owned);
     assessment.missing_proof = decided.proof.err().filter(|_| decided.decision != Decision::Skipped);
     if assessment.missing_proof.is_some() {
         assessment.evidence = assessment.evidence.map(|evidence| evidence.max(CodeEvidence::Unchecked));

@@ -177,6 +177,7 @@ fn unchecked_changes(file: &CheckedFile) -> Prose {
         _ if is_unread => format!("{} changed, and the package's repository is not readable.", files("")),
         _ if origins.contains(&FileOrigin::NoCommit) => without_commit(),
         _ if was_built => format!("{} changed that neither the commit nor the rebuild contains.", files("")),
+        _ if file.uncounted_because().is_some() => format!("{} changed, and no rebuild has verified {them}.", files("")),
         _ if are_all(&[FileOrigin::Compiled]) => format!("{} changed, and nobody has rebuilt {them}.", files("compiled ")),
         _ if are_all(&[FileOrigin::Generated, FileOrigin::Compiled]) => {
             format!("{} changed, and nobody has rebuilt {them}.", files("generated "))
