@@ -173,19 +173,6 @@ impl Publication {
         self.needed.iter().chain([&self.job])
     }
 
-    /// Describes the steps up to the one that publishes, in order, so that two versions of a workflow can be compared.
-    ///
-    /// The version of an action is left out, because the action is checked as an input. So are the inputs of GitHub's own actions,
-    /// which a rebuild never runs.
-    pub(crate) fn effects(&self) -> Vec<String> {
-        let of_step = |Step { condition, variables, options, work }: &Step| match work {
-            Work::Uses { action, .. } if action.starts_with("actions/") => action.clone(),
-            Work::Uses { action, inputs, .. } => format!("{:?}", (condition, variables, options, action, inputs)),
-            Work::Run { .. } => format!("{:?}", (condition, variables, options, work)),
-        };
-        self.jobs().flat_map(|job| &job.steps).map(of_step).chain([format!("{:?}", self.publish)]).collect()
-    }
-
     /// The version of a tool in the last job that sets it up.
     pub fn tool(&self, tool: Tool) -> Option<&str> {
         self.jobs().rev().find_map(|job| job.tools.get(&tool)).map(String::as_str)

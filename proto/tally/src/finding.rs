@@ -117,10 +117,9 @@ impl Assessor<'_> {
     fn worded_headline(&self, result: ResultView<'_>, words: impl FnOnce(&Account) -> String) -> Option<String> {
         let version = result.artifact.slot.package.version().unwrap_or_default();
         let account = self.in_force.engine.read_account(result.account?);
-        let uncounted = account.headline_if_uncounted(version, result.assists).filter(|_| self.in_force.engine >= TallyVersion::V16);
         let headline = match self.accepted_move(result).and_then(|terms| terms.repository) {
             Some(address) => format!("{version} names the accepted repository {address}, and awaits a rebuild from there"),
-            None => uncounted.unwrap_or_else(|| words(&account)),
+            None => words(&account),
         };
         Some(headline.chars().take(HEADLINE_CHARS_MAX).collect())
     }

@@ -1,5 +1,6 @@
 //! Reads the workflows of a commit, and the settings that their tools read, from git alone. That is much cheaper than writing the tree.
 
+use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
@@ -7,8 +8,9 @@ use quorate_inspect::git::repository::Repository;
 use quorate_inspect::git::repository::command::GitError;
 use quorate_inspect::git::repository::objects::EntryKind;
 use quorate_proto::PackageType;
+use serde_json::Value;
 
-use super::{FILE_BYTES_MAX, FOLDER, Publication, is_yaml, publications_in, text_of, workflows_among};
+use super::{FILE_BYTES_MAX, FOLDER, Publication, is_yaml, jobs, publications_in, text_of, workflows_among};
 
 /// Most files that are read. Those near the top come first.
 const TEXTS_MAX: usize = 512;
@@ -32,6 +34,46 @@ impl Texts {
     pub(crate) fn publications(&self, kind: PackageType) -> Vec<Publication> {
         let names = self.0.keys().filter(|path| path.parent() == Some(Path::new(FOLDER))).cloned();
         publications_in(&workflows_among(names), kind, &|path| self.0.get(path).cloned())
+    }
+
+    /// Returns the workflows that publish, and the commit's own actions and workflows that they use, to compare them between releases.
+    ///
+    /// The whole documents count, because a trigger, a condition or a matrix can switch a step on. Only the versions of other repositories'
+    /// actions are left out, because an action that a rebuild runs is checked as an input.
+    pub(crate) fn release_documents(&self, kind: PackageType) -> Vec<Value> {
+        let documents = RefCell::new(Vec::new());
+        let read_and_note = |path: &Path| {
+            let text = self.0.get(path)?;
+            documents.borrow_mut().extend(jobs::parse(text).filter(|_| is_yaml(path)));
+            Some(text.clone())
+        };
+        let mut files: Vec<_> = self.publications(kind).into_iter().map(|publication| publication.file).collect();
+        files.dedup();
+        for file in files {
+            jobs::read(&file, &read_and_note);
+        }
+        let mut documents = documents.into_inner();
+        documents.iter_mut().for_each(remove_action_versions);
+        documents
+    }
+}
+
+fn remove_action_versions(value: &mut Value) {
+    match value {
+        Value::Array(items) => items.iter_mut().for_each(remove_action_versions),
+        Value::Object(members) => {
+            if let Some(Value::String(uses)) =
+                members.get_mut("uses").filter(|uses| !uses.as_str().is_some_and(|uses| uses.starts_with('.')))
+            {
+                uses.truncate(uses.find('@').unwrap_or(uses.len()));
+            }
+            // Variables and inputs may have any name, and their values reach the build.
+            members
+                .iter_mut()
+                .filter(|(name, _)| !["env", "with", "strategy"].contains(&name.as_str()))
+                .for_each(|(_, member)| remove_action_versions(member));
+        }
+        _ => {}
     }
 }
 

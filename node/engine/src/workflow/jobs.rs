@@ -41,6 +41,14 @@ pub(super) fn read(path: &Path, files: Files<'_>) -> Vec<Linked> {
     Reader { files, items_left: ITEMS_MAX }.workflow(path, &Value::Null, &Scope::default()).unwrap_or_default()
 }
 
+/// Parses a workflow or an action. `None` if the text is invalid or past a limit.
+pub(super) fn parse(text: &str) -> Option<Value> {
+    let budget = serde_saphyr::budget! { max_events: 100_000, max_nodes: 50_000, max_total_scalar_bytes: 1 << 20, max_aliases: 256 };
+    // GitHub reads `no` and `on` as text.
+    let options = serde_saphyr::options! { budget: budget, strict_booleans: true };
+    serde_saphyr::from_str_with_options(text, options).ok()
+}
+
 /// Each method returns `None` once the workflow is past [`ITEMS_MAX`]. That also ends files that use each other.
 impl Reader<'_> {
     fn spend(&mut self, items: usize) -> Option<()> {
@@ -51,10 +59,7 @@ impl Reader<'_> {
     /// A missing or invalid file is `null`.
     fn document(&mut self, path: &Path) -> Option<Value> {
         self.spend(FILE_COST)?;
-        let budget = serde_saphyr::budget! { max_events: 100_000, max_nodes: 50_000, max_total_scalar_bytes: 1 << 20, max_aliases: 256 };
-        // GitHub reads `no` and `on` as text.
-        let options = serde_saphyr::options! { budget: budget, strict_booleans: true };
-        Some((self.files)(path).and_then(|text| serde_saphyr::from_str_with_options(&text, options).ok()).unwrap_or_default())
+        Some((self.files)(path).and_then(|text| parse(&text)).unwrap_or_default())
     }
 
     fn workflow(&mut self, path: &Path, with: &Value, outer: &Scope) -> Option<Vec<Linked>> {

@@ -23,18 +23,21 @@ fn pairs(variables: &Variables) -> String {
 }
 
 #[test]
-fn effects_change_with_any_step_but_not_with_the_version_of_an_action() {
-    let effects = |steps: &[&str]| {
-        let text = job(&[steps, &["run: npm publish"]].concat().join("\n      - "));
-        read(PackageType::Npm, &[(RELEASE, &text)])[0].effects()
+fn release_documents_change_with_anything_but_comments_and_versions_of_actions() {
+    let workflow = "on: push\njobs:\n  out:\n    if: false\n    runs-on: macos\n    env: { uses: a@1 }\n    steps:\n      \
+                    - uses: acme/tool@v1\n      - uses: ./own\n      - run: npm publish # now\n";
+    let action = "runs: { using: composite, steps: [{ run: make }] }";
+    let files = [(RELEASE, workflow), ("own/action.yml", action), (".github/workflows/ci.yml", "jobs: { a: { steps: [{ run: lint }] } }")];
+    let documents = |old: &str, new: &str| {
+        assert!(files.iter().any(|(_, text)| text.contains(old)), "{old}");
+        Texts(files.iter().map(|(path, text)| (path.into(), text.replace(old, new))).collect()).release_documents(PackageType::Npm)
     };
-    let (build, stamp, tool) = ("run: npm run build", "run: echo x >> index.js", "uses: acme/tool@v1");
-    let usual = effects(&[stamp, build, tool]);
-    assert_eq!(effects(&[stamp, build, "uses: acme/tool@v2"]), usual);
-    let dormant = "{ if: false, run: echo x >> index.js }";
-    let upload = "uses: actions/upload-artifact@v4";
-    for changed in [&[build, stamp, tool][..], &[stamp, tool], &[dormant, build, tool], &[stamp, build, tool, upload]] {
-        assert_ne!(effects(changed), usual, "{changed:?}");
+    let usual = documents("", "");
+    for (old, new) in [("@v1", "@v2"), ("# now", ""), ("lint", "test")] {
+        assert_eq!(documents(old, new), usual, "{old}");
+    }
+    for (old, new) in [("push", "release"), ("false", "true"), ("macos", "ubuntu"), ("a@1", "a@2"), ("acme/", "other/"), ("make", "echo")] {
+        assert_ne!(documents(old, new), usual, "{old}");
     }
 }
 

@@ -6,7 +6,6 @@ use quorate_engine::release::unpublished::Unpublished;
 use quorate_proto::account::Conclusion;
 use quorate_proto::attested::Standing;
 use quorate_proto::result::Outcome;
-use quorate_proto::result::uncounted::UNCOUNTED_BUILD;
 use quorate_proto::track_record::Weight;
 
 use super::checkout::Checkout;
@@ -79,7 +78,7 @@ impl Answer {
             let list = if departure.weight == Weight::Downgraded { &mut remedies } else { &mut advice };
             list.push(remedy::of_departure(&release, departure));
         }
-        advice.extend(finding.assists.iter().filter(|assist| assist.name != UNCOUNTED_BUILD).map(remedy::of_assist));
+        advice.extend(finding.assists.iter().map(remedy::of_assist));
         remedies.dedup();
         advice.dedup();
         Self { file, finding: Some(finding), remedies, advice }
