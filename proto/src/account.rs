@@ -333,7 +333,7 @@ impl Account {
     }
 
     /// Returns the headline of a result whose build [does not count](crate::result::uncounted), where the words of its conclusion would
-    /// be wrong. `None` for any other result. Verdicts have this text since `quorate-tally/16`.
+    /// be wrong. `None` for any other result. This text is not signed.
     pub fn headline_if_uncounted(&self, version: &str, assists: &[Assist]) -> Option<String> {
         let is_stand_in = matches!(self.plain_conclusion(), Conclusion::NotRebuilt | Conclusion::TooDifferent);
         let reason = uncounted::because(assists).filter(|_| is_stand_in)?;

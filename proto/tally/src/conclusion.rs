@@ -176,7 +176,7 @@ impl Caveat {
     pub const fn meaning(self) -> &'static str {
         match self {
             Self::OffBranch => "its commit is on no default or release branch",
-            Self::TooDifferent => "its rebuild differs too widely to let it pass by age",
+            Self::TooDifferent => "no rebuild explains its changes, so it does not pass by age",
             Self::Accused => "an operator voted against its release, so it does not pass by age",
             Self::BadRelease => "another file of its release is flagged, so it does not pass by age",
         }

@@ -78,6 +78,29 @@ fn what_is_affected_is_built_again_and_its_old_results_do_not_count() {
     network.until(&["order", "status"], |ran| ran.code == 0 && ran.stdout.contains(": 1 result, and 1 not built for this order\n"));
 }
 
+#[test]
+fn a_tool_is_not_ordered_to_be_built_without_itself() {
+    let network = network();
+    let order = |tool: &str| {
+        network.ask(&[
+            "order",
+            "--yes",
+            "--key",
+            "team.key",
+            "--reason",
+            "a backdoor",
+            "--without",
+            tool,
+            "--affected",
+            "--purl",
+            "pkg:pypi/click",
+        ])
+    };
+    let ran = order("click==8.1.8");
+    assert!(ran.code == 2 && ran.stderr.contains("there is nothing to rebuild"), "{}", ran.stderr);
+    assert_eq!(order("click==8.1.7").first(), "ordered rebuilds of 1 release");
+}
+
 /// The commit of an order.
 const COMMIT: &str = "934813e4d421071a1b3db3973c02fe2721359a6e";
 

@@ -12,6 +12,7 @@ use serde::Serialize;
 use super::differences::{Differences, listed};
 
 const BUILD_CLEAN: &str = "build again in a fresh checkout";
+const COMPLETE_BUILD: &str = "make the commit install and build from the registry alone, with its lock file unchanged";
 const NAME_REPOSITORY: &str =
     "name the public repository in the manifest: `Source` in `[project.urls]`, or `repository` in package.json or Cargo.toml";
 const PROVENANCE: &str = "the previous release has provenance, which no check can see before the upload: publish this one with it too";
@@ -61,6 +62,7 @@ const ASSISTS: &[(&[&str], &str)] = &[
     (&["missing-image"], "pin cibuildwheel's version or the image in the release workflow, and let the node have that image"),
     (&["uncertain-settings"], "give cibuildwheel literal settings, and an image that needs nothing installed"),
     (&["go-program", "go-linker", "packed-by-node"], "keep building the programs with `go build -trimpath`, from the tagged commit"),
+    (&["uncounted-build", "recheck-at"], COMPLETE_BUILD),
     (&["tools-until"], "update the build tools, or pin them in a committed lock file"),
     (&["definition", "definition-drift"], "only nodes that have this definition use it: check again without --definitions"),
 ];
@@ -165,9 +167,7 @@ fn of_outcome(release: &Release<'_>, members: &str) -> String {
         }
         Outcome::NotAttempted { reason: NotAttemptedReason::TooLarge } => "nodes rebuild no file this large: split the package".to_owned(),
         Outcome::NotAttempted { .. } => "build with the ecosystem's usual tools, from a manifest that the commit has".to_owned(),
-        Outcome::SourceUnavailable { summary } if uncounted::because(&release.finding.assists).is_some() => {
-            format!("make the commit install and build from the registry alone, with its lock file unchanged: {summary}")
-        }
+        _ if uncounted::because(&release.finding.assists).is_some() => COMPLETE_BUILD.to_owned(),
         _ => format!("commit the package's manifest with this name and version, and {}", release.push()),
     }
 }

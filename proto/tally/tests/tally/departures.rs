@@ -188,7 +188,7 @@ fn the_headline_begins_with_what_is_new() {
     assert_eq!(headline("PP"), "1.2.1 names no repository, and it is the first release with a start-up file: a.pth");
     let release = Release::of("TT");
     let question = Question { digest: Some(release.file.digest), ..Question::default() };
-    assert!(!decide(question, &[], &[release.conclusion(&release.verdict(&[], 0))]).reason.contains("too widely"));
+    assert!(!decide(question, &[], &[release.conclusion(&release.verdict(&[], 0))]).reason.contains("no rebuild explains"));
 
     let accused = Release::changed("1.2.1", "uu", |result| {
         *found(result) = departing(account(Conclusion::NoCommit, &[(Effect::AddedCode, "click/extra.py")]), vec![]);
