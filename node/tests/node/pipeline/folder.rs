@@ -3,7 +3,7 @@
 use std::io::{Cursor, Read as _, Write as _};
 use std::path::PathBuf;
 
-use axum::http::{StatusCode, Uri};
+use axum::http::{Method, StatusCode, Uri, header};
 use axum::response::{IntoResponse, Redirect};
 use serde_json::Value;
 
@@ -16,13 +16,18 @@ pub(super) struct Site {
 
 impl Site {
     /// Requests for paths that do not begin with `own` are sent to `others`.
+    ///
+    /// Their files get an old upload time, because a mirror may state none, and they would then be young inputs of every build.
     pub(super) async fn serve(own: &'static str, others: String) -> Self {
         let (folder, listener) = (tempfile::tempdir().unwrap(), tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap());
         let site = Self { url: format!("http://{}/", listener.local_addr().unwrap()), folder };
         let root = site.path("registry");
-        let answer = move |uri: Uri| {
+        let answer = move |method: Method, uri: Uri| {
             let path = &uri.path()[1..];
             std::future::ready(match std::fs::read(root.join(path)) {
+                _ if !path.starts_with(own) && method == Method::HEAD => {
+                    [(header::LAST_MODIFIED, "Mon, 02 Jan 2023 03:04:05 GMT")].into_response()
+                }
                 _ if !path.starts_with(own) => Redirect::temporary(&format!("{others}{path}")).into_response(),
                 Ok(bytes) => bytes.into_response(),
                 Err(_) => StatusCode::NOT_FOUND.into_response(),

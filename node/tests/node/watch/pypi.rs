@@ -4,6 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use quorate_proto::Digest;
 use tempfile::TempDir;
 
 use crate::watch::cache::{has, installed, run, skip};
@@ -88,6 +89,10 @@ impl Registry for Pypi {
         let index = self.server.url("root/dev/+simple/");
         let source = if builds == Builds::Run { self.origin.source() } else { String::new() };
         format!("[registry.pypi]\nindex_url = \"{index}\"\n[watch]\nevery_seconds = 1\npackages = [\"pkg:pypi/Watched.Demo\"]\n{source}")
+    }
+
+    fn undated_tools(&self) -> Vec<Digest> {
+        fs::read_dir(self.setuptools.join("wheel")).unwrap().map(|file| Digest::of(&fs::read(file.unwrap().path()).unwrap())).collect()
     }
 
     fn release(&self, version: &str, content: Content) -> Vec<String> {

@@ -1,5 +1,7 @@
 //! The trait of all local registries: a node watches them, and tests publish to them.
 
+use quorate_proto::Digest;
+
 use crate::watch::node::Builds;
 use crate::watch::origin::Content;
 
@@ -14,6 +16,10 @@ pub(crate) trait Registry {
     fn watch(&self, builds: Builds) -> String;
     /// Publishes a version of `watched-demo` with the usual client. Returns its files as jobs name them.
     fn release(&self, version: &str, content: Content) -> Vec<String>;
+    /// Returns the digests of the build tools that the registry serves without an upload time.
+    fn undated_tools(&self) -> Vec<Digest> {
+        Vec::new()
+    }
     /// Publishes a version that will not be built.
     fn publish(&self, version: &str) -> Vec<String> {
         self.release(version, Content::AsTagged)

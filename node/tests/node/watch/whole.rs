@@ -4,6 +4,7 @@
 use quorate_node::sandbox::{Config, Sandbox};
 use quorate_proto::comparison::DifferenceClass;
 use quorate_proto::result::{FoundBy, Outcome, RebuildResult, SourceKind};
+use quorate_registries::cache::Cache;
 
 use crate::watch::cache::skip;
 use crate::watch::cargo::Cargo;
@@ -69,6 +70,11 @@ fn is_from_the_tag(result: &RebuildResult, version: &str) {
 /// An honest release, and then one that is not.
 fn releases_are_rebuilt_and_signed<R: Registry>(registry: &R, is_from_its_source: impl Fn(&RebuildResult, &str)) {
     let mut node = Node::new(&registry.watch(Builds::Run), Builds::Run);
+    // A tool without an upload time is young until the node has known it for 14 days.
+    let cache = Cache::open(&node.data().join("cache")).unwrap();
+    for tool in registry.undated_tools() {
+        cache.put_own_derived(&format!("seen-{}", tool.to_hex()), &[b"2024-01-02T03:04:05Z"]).unwrap();
+    }
     node.start();
     node.until_begun();
     let honest = registry.release("1.0.0", Content::AsTagged);
