@@ -3,6 +3,7 @@
 usage: suite.py BIN_DIR WHEEL_DIR [SCENARIO...]
 """
 
+import hashlib
 import os
 import shutil
 import sys
@@ -14,7 +15,7 @@ import jobs
 import laptop
 import operators
 import unusual
-from company import Company
+from company import Company, write
 from releases import PACKAGES, PUBLIC, upload
 
 SCENARIOS = {
@@ -27,6 +28,12 @@ SCENARIOS = {
 }
 
 
+def remember(build_tools: Path, cache: Path) -> None:
+    """Notes that the user has long known the build tools. The index states no upload times, so they would otherwise be young inputs."""
+    digests = (hashlib.sha256(wheel.read_bytes()).hexdigest() for wheel in build_tools.iterdir())
+    write(cache / "derived", {f"seen-{digest}": "2024-01-02T03:04:05Z" for digest in digests})
+
+
 def main() -> None:
     programs, build_tools, *names = sys.argv[1:]
     if unknown := set(names) - set(SCENARIOS):
@@ -37,6 +44,7 @@ def main() -> None:
     root.chmod(0o755)
     company = Company(root, Path(programs).resolve())
     upload(company, PUBLIC[-1].registry, f"{build_tools}/*")
+    remember(Path(build_tools), root / "home/.cache/quorate")
     for package in PACKAGES:
         package.publish(company)
     project = laptop.set_up(company)

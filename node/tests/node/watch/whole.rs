@@ -71,7 +71,7 @@ fn is_from_the_tag(result: &RebuildResult, version: &str) {
 fn releases_are_rebuilt_and_signed<R: Registry>(registry: &R, is_from_its_source: impl Fn(&RebuildResult, &str)) {
     let mut node = Node::new(&registry.watch(Builds::Run), Builds::Run);
     // A tool without an upload time is young until the node has known it for 14 days.
-    let cache = Cache::open(&node.data().join("cache")).unwrap();
+    let cache = Cache::open(node.data().join("cache")).unwrap();
     for tool in registry.undated_tools() {
         cache.put_own_derived(&format!("seen-{}", tool.to_hex()), &[b"2024-01-02T03:04:05Z"]).unwrap();
     }
