@@ -557,7 +557,7 @@ impl Engine {
                 let mut finding = match (&job.way.commit, target.refusal) {
                     (None, _) => Box::pin(E::finding(self, &target, &mut record)).await?,
                     // An ordered commit is not the release's own, so there is nothing to account for.
-                    (Some(_), None) => Box::pin(self.search(&target, Sources { first: None, fallbacks: &[] }, &mut record)).await?,
+                    (Some(_), None) => Box::pin(self.search(&target, Sources { first: None, fallbacks: &[] }, &mut record)).await?.finding,
                     (Some(_), Some(reason)) => record.unbuilt(&release, Outcome::NotAttempted { reason }),
                 };
                 finding.assists.splice(0..0, assists);

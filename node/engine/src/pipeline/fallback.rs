@@ -80,8 +80,11 @@ enum Made<'a> {
 }
 
 /// The attempts so far.
-#[derive(Debug, Default)]
-struct Search {
+struct Search<A> {
+    /// The only attempt to make, if the search repeats an earlier one.
+    only: Option<A>,
+    /// How the best one was built.
+    approach: Option<Approach<A>>,
     /// The form in which the files of sources are built.
     form: Form,
     best: Option<Trial>,
@@ -96,6 +99,20 @@ struct Search {
     differing: Vec<(Source, String)>,
     /// The last temporary failure before any file was built. Without it, a stronger source might have given another file.
     temporary: Option<RebuildError>,
+}
+
+/// An attempt, with the form in which it built the source.
+#[derive(Clone)]
+pub(super) struct Approach<A> {
+    form: Form,
+    attempt: A,
+}
+
+/// The end of a search.
+pub(super) struct Searched<A> {
+    pub(super) finding: Finding,
+    /// How the finding's file was built. `None` if nothing was tried.
+    pub(super) approach: Option<Approach<A>>,
 }
 
 /// The release to rebuild, for every attempt.
@@ -123,9 +140,9 @@ impl Engine {
         target: &Target<'_, E>,
         Sources { mut first, fallbacks }: Sources<'_>,
         record: &mut Record,
-    ) -> Result<Finding, RebuildError> {
+    ) -> Result<Searched<E::Attempt>, RebuildError> {
         let Target { ecosystem, release, progress, .. } = *target;
-        let mut search = Search::default();
+        let mut search = Search::new(Form::default(), None);
         // Other sources than repositories have no commits.
         let tiers = E::FALLBACK_ORDER.iter().filter(|tier| release.way.commit.is_none() || **tier == SourceTier::Git);
         for (place, tier) in tiers.enumerate() {
@@ -152,7 +169,7 @@ impl Engine {
                             search.interrupt(error);
                         }
                         if search.is_enough() {
-                            return Ok(search.finding(release, record));
+                            return Ok(search.end(release, record));
                         }
                     }
                 }
@@ -161,8 +178,21 @@ impl Engine {
         }
         match search.temporary.take() {
             Some(error) if !search.is_certain() => Err(error),
-            _ => Ok(search.finding(release, record)),
+            _ => Ok(search.end(release, record)),
         }
+    }
+
+    /// Builds a candidate once, in the way that an earlier search has found. The attempts that failed before it are not made again.
+    pub(super) async fn repeat<E: Ecosystem>(
+        &self,
+        target: &Target<'_, E>,
+        candidate: &Candidate,
+        Approach { form, attempt }: Approach<E::Attempt>,
+        record: &mut Record,
+    ) -> Result<Finding, RebuildError> {
+        let mut search = Search::new(form, Some(attempt));
+        self.try_candidate(candidate, target, record, &mut search).await?;
+        Ok(search.finding(target.release, record))
     }
 
     async fn try_candidate<E: Ecosystem>(
@@ -170,14 +200,18 @@ impl Engine {
         candidate: &Candidate,
         target: &Target<'_, E>,
         record: &mut Record,
-        search: &mut Search,
+        search: &mut Search<E::Attempt>,
     ) -> Result<(), RebuildError> {
         let Target { ecosystem, release, .. } = *target;
         let mut tried: Vec<Tried<E::Attempt>> = Vec::new();
         let (mut earlier, mut manifest) = (Vec::new(), None);
         while !search.is_identical() {
             let hinted = manifest.as_ref().and_then(|manifest| ecosystem.hinted_attempt(&tried, release, manifest));
-            let Some(attempt) = hinted.or_else(|| ecosystem.next_attempt(&tried, release, candidate)) else { break };
+            let next = match &search.only {
+                Some(only) => tried.is_empty().then(|| only.clone()),
+                None => hinted.or_else(|| ecosystem.next_attempt(&tried, release, candidate)),
+            };
+            let Some(attempt) = next else { break };
             if let Some(foreseen) = search.futile.foresee(&tried, &attempt) {
                 tried.push(foreseen);
                 continue;
@@ -199,7 +233,7 @@ impl Engine {
             let _ = tokio::task::spawn_blocking(move || drop(build_dir)).await;
             if trial.repeated(&earlier).is_none() {
                 trial.assists.extend(assists);
-                search.add(&search.form.words(&attempt), trial.clone());
+                search.add(&attempt, trial.clone());
                 earlier.extend(trial.recipe.map(|_| trial.clone()));
             }
             // One look is enough for each source.
@@ -440,7 +474,23 @@ impl Trial {
     }
 }
 
-impl Search {
+impl<A: Clone + Display> Search<A> {
+    fn new(form: Form, only: Option<A>) -> Self {
+        Self {
+            only,
+            approach: None,
+            form,
+            best: None,
+            closest: 0,
+            futile: Futile::default(),
+            misses: Vec::new(),
+            attempts: Vec::new(),
+            violations: Vec::new(),
+            differing: Vec::new(),
+            temporary: None,
+        }
+    }
+
     fn miss(&mut self, what: &str, error: ResolveError) {
         self.misses.push(format!("{what}: {}", describe(&error)));
         if error.is_temporary() {
@@ -455,10 +505,10 @@ impl Search {
         }
     }
 
-    fn add(&mut self, attempt: &dyn Display, mut trial: Trial) {
+    fn add(&mut self, attempt: &A, mut trial: Trial) {
         self.attempts.push(json!({
             "source": trial.description(),
-            "attempt": attempt.to_string(),
+            "attempt": self.form.words(attempt),
             "result": trial.outcome.class(),
             "level": trial.outcome.level(),
             "rebuilt": trial.outcome.rebuilt().map(|rebuilt| rebuilt.digest),
@@ -473,15 +523,15 @@ impl Search {
         if trial.built.is_some() && matches!(trial.outcome, Outcome::Different { .. }) && !is_known {
             self.differing.push((trial.source.clone(), trial.description()));
         }
-        let Some(best) = &self.best else {
-            self.best = Some(trial);
-            return;
-        };
         // A violation must be reported, unless another attempt gave a file.
         let is_violation = |trial: &Trial| matches!(trial.outcome, Outcome::SandboxViolation { .. });
-        let is_graver = is_violation(&trial) && !is_violation(best) && best.built.is_none();
-        if rank(&trial.outcome) < rank(&best.outcome) || is_graver || trial.got_further(best) {
+        let is_better = |best: &Trial| {
+            let is_graver = is_violation(&trial) && !is_violation(best) && best.built.is_none();
+            rank(&trial.outcome) < rank(&best.outcome) || is_graver || trial.got_further(best)
+        };
+        if self.best.as_ref().is_none_or(is_better) {
             self.closest = self.attempts.len() - 1;
+            self.approach = Some(Approach { form: self.form, attempt: attempt.clone() });
             self.best = Some(trial);
         }
     }
@@ -508,6 +558,10 @@ impl Search {
     /// toolchain.
     fn is_identical(&self) -> bool {
         self.best.as_ref().is_some_and(|best| rank(&best.outcome) == 0)
+    }
+
+    fn end<F>(mut self, release: &Release<F>, record: &Record) -> Searched<A> {
+        Searched { approach: self.approach.take(), finding: self.finding(release, record) }
     }
 
     fn finding<F>(mut self, release: &Release<F>, record: &Record) -> Finding {
@@ -573,7 +627,7 @@ mod tests {
     fn a_second_tag_that_fits_better_says_that_the_first_one_differs() {
         let same = || Outcome::Identical { rebuilt: RebuiltFile { digest: Digest::of(b""), size_bytes: 0, normal: None } };
         let assists = |references: [&str; 2]| {
-            let mut search = Search::default();
+            let mut search = Search::<&str>::new(Form::default(), None);
             search.add(&"direct", trial(references[0], differs_in("demo/__init__.py")));
             search.add(&"direct", trial(references[1], same()));
             let best = search.best.unwrap();
@@ -587,7 +641,7 @@ mod tests {
 
     #[test]
     fn the_publishers_upload_does_not_outweigh_a_repository_that_differs() {
-        let mut search = Search::default();
+        let mut search = Search::<&str>::new(Form::default(), None);
         let mut upload = trial("", differs_in("demo/__init__.py"));
         upload.source.kind = SourceKind::SourceDistribution;
         search.add(&"direct", upload);
@@ -599,7 +653,7 @@ mod tests {
     #[test]
     fn the_failure_that_reached_the_later_phase_is_reported_and_all_are_listed() {
         let failed = |phase, summary: &str| Outcome::BuildFailed { phase, summary: summary.to_owned() };
-        let mut search = Search::default();
+        let mut search = Search::<&str>::new(Form::default(), None);
         search.add(&"then", trial("refs/tags/v1.0", failed(Phase::Fetch, "no matching version")));
         search.add(&"today", trial("refs/tags/v1.0", failed(Phase::Build, "unexpected token")));
         search.add(&"lowest", trial("refs/tags/v1.0", failed(Phase::Fetch, "no such version")));
@@ -611,7 +665,7 @@ mod tests {
     #[test]
     fn the_violation_that_came_furthest_is_reported_and_not_the_last() {
         let escaped = |phase| Outcome::SandboxViolation { phase, summary: String::new() };
-        let mut search = Search::default();
+        let mut search = Search::<&str>::new(Form::default(), None);
         for phase in [Phase::Fetch, Phase::Build, Phase::Fetch] {
             search.add(&"direct", trial("refs/tags/v1.0", escaped(phase)));
         }
@@ -627,7 +681,7 @@ mod tests {
             other => other,
         };
         let reported = |second: (&str, u32)| {
-            let mut search = Search::default();
+            let mut search = Search::<&str>::new(Form::default(), None);
             search.add(&"direct", trial("refs/tags/v1.0", differs(3)));
             search.add(&"direct", trial(second.0, differs(second.1)));
             let Outcome::Different { differences, .. } = search.best.unwrap().outcome else { panic!() };
@@ -638,7 +692,7 @@ mod tests {
 
     #[test]
     fn a_full_disk_is_not_a_missing_source() {
-        let mut search = Search::default();
+        let mut search = Search::<&str>::new(Form::default(), None);
         search.miss("git", ResolveError::None("no tag".to_owned()));
         assert!(search.temporary.is_none());
         search.miss("git", ResolveError::Disk(std::io::ErrorKind::StorageFull.into()));

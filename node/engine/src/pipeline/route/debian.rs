@@ -57,7 +57,7 @@ impl Route for DebianRoute<'_> {
     async fn collect(&mut self, _rebuild: Need, record: &mut Record) -> Result<(), RebuildError> {
         let finding = match self.target.refusal {
             Some(reason) => record.unbuilt(self.target.release, Outcome::NotAttempted { reason }),
-            None => self.engine.search(self.target, Sources { first: self.candidates.take(), fallbacks: &[] }, record).await?,
+            None => self.engine.search(self.target, Sources { first: self.candidates.take(), fallbacks: &[] }, record).await?.finding,
         };
         self.built = Some(finding);
         Ok(())

@@ -33,7 +33,7 @@ use super::{Route, Routed, facts_of};
 use crate::ecosystem::{Equipment, PackageEcosystem};
 use crate::finding::Finding;
 use crate::pipeline::compared::offer_checks;
-use crate::pipeline::fallback::{Sources, Target};
+use crate::pipeline::fallback::{Approach, Searched, Sources, Target};
 use crate::pipeline::record::Record;
 use crate::pipeline::waiting::WaitingMatch;
 use crate::pipeline::{Engine, Job, RebuildError, Step};
@@ -50,8 +50,8 @@ struct PackageRoute<'a, E: PackageEcosystem> {
     rebuild: Option<RebuildFacts>,
     /// The finding of the rebuild.
     built: Option<Finding>,
-    /// Whether that finding is a match of an earlier job.
-    is_recalled: bool,
+    /// How the first rebuild was made. `None` if there was none, or if its finding is a match of an earlier job.
+    approach: Option<Approach<E::Attempt>>,
     /// The rebuilt file, if it differs.
     rebuilt: Option<Contents>,
     /// What its build lacked.
@@ -175,7 +175,7 @@ impl<'a, E: PackageEcosystem> PackageRoute<'a, E> {
             comparison,
             rebuild: None,
             built: None,
-            is_recalled: false,
+            approach: None,
             rebuilt: None,
             shortfall: None,
             git_history: None,
@@ -192,7 +192,6 @@ impl<'a, E: PackageEcosystem> PackageRoute<'a, E> {
     /// Compiles the file's Go programs if it consists of such, and otherwise builds it as its ecosystem does.
     async fn rebuild(&mut self, fallback: Fallback, record: &mut Record) -> Result<(), RebuildError> {
         if let Some(finding) = self.target.deferral.is_none().then(|| self.waiting_match().read(self.target.release)).flatten() {
-            self.is_recalled = true;
             return self.take(finding).await;
         }
         match Box::pin(self.compile_programs(record)).await? {
@@ -215,7 +214,7 @@ impl<'a, E: PackageEcosystem> PackageRoute<'a, E> {
         Ok(())
     }
 
-    async fn build(&self, fallback: Fallback, record: &mut Record) -> Result<Finding, RebuildError> {
+    async fn build(&mut self, fallback: Fallback, record: &mut Record) -> Result<Finding, RebuildError> {
         let SourceComparison { located, status, obstacle, .. } = &self.comparison;
         let own = self.comparison.versioned_commit();
         let equipment = self.equipment(self.target.release, self.target.refusal, own.filter(|_| self.comparison.has_recipe())).await?;
@@ -236,7 +235,9 @@ impl<'a, E: PackageEcosystem> PackageRoute<'a, E> {
             Fallback::SignedArchive => &[SourceKind::SourceArchive],
             Fallback::Any => &[SourceKind::SourceArchive, SourceKind::SourceDistribution],
         };
-        self.engine.search(self.target, Sources { first: Some(first), fallbacks }, record).await
+        let Searched { finding, approach } = self.engine.search(self.target, Sources { first: Some(first), fallbacks }, record).await?;
+        self.approach = approach;
+        Ok(finding)
     }
 
     /// The outcome, if no build can begin.

@@ -164,7 +164,7 @@ impl<E: PackageEcosystem> PackageRoute<'_, E> {
         located.candidates.truncate(1);
         let Target { ecosystem, progress, .. } = *self.target;
         let target = Target { ecosystem, release: &release, refusal: None, deferral: None, progress };
-        let finding = self.engine.search(&target, Sources { first: Some(located.found()), fallbacks: &[] }, &mut record).await?;
+        let finding = self.engine.search(&target, Sources { first: Some(located.found()), fallbacks: &[] }, &mut record).await?.finding;
         let is_from_git = finding.source.as_ref().is_some_and(|source| source.kind == SourceKind::Git);
         let Some(digest) = finding.outcome.rebuilt().filter(|_| is_from_git).map(|rebuilt| rebuilt.digest) else { return Ok(None) };
         // A match may have needed passes. What they remove is not a difference.

@@ -79,13 +79,13 @@ impl<E: PackageEcosystem> PackageRoute<'_, E> {
 
     /// Builds once more, with the registry as it was before the `unsettled` inputs appeared. Returns the finding if it is a match that counts.
     async fn match_without(&self, unsettled: &[Unsettled], record: &mut Record) -> Result<Option<Finding>, RebuildError> {
-        let is_worth_trying = !self.is_recalled && self.built().outcome.reproduces() && E::has_dated_inputs(self.built());
+        let is_worth_trying = self.approach.is_some() && self.built().outcome.reproduces() && E::has_dated_inputs(self.built());
         // An input without a time sorts first, and then no second build can leave all of them out.
         let oldest = unsettled.iter().map(|input| input.uploaded_at).min().flatten();
         let Some(until) = oldest.filter(|oldest| is_worth_trying && *oldest < self.released_at()) else { return Ok(None) };
         record.lap("inputs");
         let reason = "the build gives the same file without the newer inputs, which are not settled";
-        let second = Box::pin(self.build_with_tools(Some(until), reason, record)).await?;
+        let second = Box::pin(self.build_with_tools(Some(until), self.approach.clone(), reason, record)).await?;
         let Some(second) = second.filter(|second| second.outcome.reproduces() && Doubt::of_lock_file(second).is_none()) else {
             return Ok(None);
         };

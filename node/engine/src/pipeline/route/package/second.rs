@@ -6,7 +6,7 @@ use quorate_proto::result::SourceKind;
 use super::PackageRoute;
 use crate::ecosystem::{PackageEcosystem, assist};
 use crate::finding::Finding;
-use crate::pipeline::fallback::{Sources, Target};
+use crate::pipeline::fallback::{Approach, Sources, Target};
 use crate::pipeline::record::Record;
 use crate::pipeline::{Found, Job, RebuildError};
 
@@ -18,7 +18,7 @@ impl<E: PackageEcosystem> PackageRoute<'_, E> {
         let mut others = Vec::new();
         for tools_until in of_control.map(Some).into_iter().chain([None]) {
             let reason = "the publisher still had the tools of the previous release";
-            let Some(finding) = Box::pin(self.build_with_tools(tools_until, reason, record)).await? else { continue };
+            let Some(finding) = Box::pin(self.build_with_tools(tools_until, None, reason, record)).await? else { continue };
             if finding.outcome.reproduces() {
                 (self.weighed, self.rebuilt) = (None, None);
                 return self.take(finding).await;
@@ -33,10 +33,11 @@ impl<E: PackageEcosystem> PackageRoute<'_, E> {
 
     /// Builds the release's commit with the tools that the registry had at a time; by default, at the upload.
     ///
-    /// `reason` says in the result why that time was chosen.
+    /// With an `approach`, no other is tried. `reason` says in the result why that time was chosen.
     pub(super) async fn build_with_tools(
         &self,
         until: Option<Timestamp>,
+        approach: Option<Approach<E::Attempt>>,
         reason: &str,
         record: &mut Record,
     ) -> Result<Option<Finding>, RebuildError> {
@@ -46,9 +47,13 @@ impl<E: PackageEcosystem> PackageRoute<'_, E> {
         (again.settings, again.way) = (release.settings.clone(), release.way.clone());
         again.registry.published_at = until.or(release.registry.published_at);
         let commit = self.built.as_ref().and_then(|first| first.source.as_ref()?.commit.as_ref());
-        let candidates = self.comparison.located.candidates.iter().filter(|one| one.source.commit.as_ref() == commit).cloned().collect();
+        let candidates: Vec<_> =
+            self.comparison.located.candidates.iter().filter(|one| one.source.commit.as_ref() == commit).cloned().collect();
         let target = Target { release: &again, ..*self.target };
-        let mut finding = self.engine.search(&target, Sources { first: Some(Ok(candidates)), fallbacks: &[] }, record).await?;
+        let mut finding = match approach.zip(candidates.first()) {
+            Some((approach, candidate)) => self.engine.repeat(&target, candidate, approach, record).await?,
+            None => self.engine.search(&target, Sources { first: Some(Ok(candidates)), fallbacks: &[] }, record).await?.finding,
+        };
         finding.registry = release.registry.clone();
         finding.assists.extend(until.map(|until| assist("tools-until", &until.to_string(), reason)));
         Ok(finding.source.as_ref().is_some_and(|source| source.kind == SourceKind::Git).then_some(finding))
