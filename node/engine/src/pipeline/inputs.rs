@@ -42,6 +42,8 @@ struct Input {
     /// `None` if the release has only one file.
     file: Option<FileName>,
     digest: Digest,
+    /// Whether its registry has been found to state no upload time.
+    is_undated: bool,
 }
 
 /// An input that keeps a build from counting.
@@ -71,12 +73,17 @@ impl Input {
             PackageType::Golang | PackageType::Deb => return None,
         }
         let file = fetched.name.parse().ok().filter(|_| !package.has_one_file());
-        Some(Self { package, file, digest: fetched.digest.as_ref()?.sha256 })
+        Some(Self { package, file, digest: fetched.digest.as_ref()?.sha256, is_undated: false })
     }
 
     fn of_action(action: &ActionRef) -> Option<Self> {
         let (name, commit) = (action.name(), action.commit()?);
-        Some(Self { package: name.release(commit.as_str()).ok()?, file: Some(name.file_name()), digest: name.digest(&commit) })
+        Some(Self {
+            package: name.release(commit.as_str()).ok()?,
+            file: Some(name.file_name()),
+            digest: name.digest(&commit),
+            is_undated: false,
+        })
     }
 
     fn name(&self) -> String {
@@ -129,6 +136,7 @@ impl Engine {
             let scans: Vec<_> = stream::iter(scans).buffered(SCANS_AT_ONCE).collect().await;
             for ((input, times), scan) in young.iter().zip(scans) {
                 if let Some((problem, recheck_at)) = scan.problem(*times) {
+                    let problem = if input.is_undated { format!("has no upload time in its registry, and {problem}") } else { problem };
                     tracing::debug!(release = %built.package, input = %input.package, problem, "an input is not settled");
                     unsettled.push(Unsettled { doubt: input.doubt(&problem, recheck_at), uploaded_at: Some(times.public_since) });
                 }
@@ -144,7 +152,7 @@ impl Engine {
         released_at: Timestamp,
     ) -> Option<(String, Option<Timestamp>)> {
         let file = Some(release.file.clone()).filter(|_| !release.package.has_one_file());
-        let input = Input { package: release.package.clone(), file, digest: release.digest };
+        let input = Input { package: release.package.clone(), file, digest: release.digest, is_undated: false };
         let times = self.times(release.registry.published_at.unwrap_or(released_at), released_at);
         self.scan(&input, times, Instant::now() + SCANS_TIME_LIMIT).await.problem(times)
     }
@@ -161,14 +169,15 @@ impl Engine {
             let places = own_registry.map(|url| input.package.clone().in_repository(url)).into_iter().chain([input.package.clone()]);
             for placed in places.map(|package| Input { package, ..input.clone() }).collect::<Vec<_>>() {
                 let notes = Notes::about(&self.context, &placed);
-                if let Some(since) = notes.public_since() {
-                    return (placed, Ok(since));
+                if let Some((since, is_undated)) = notes.public_since() {
+                    return (Input { is_undated, ..placed }, Ok(since));
                 }
                 match self.inspector.upload_time(&placed.package, placed.file.as_ref()).await {
                     Ok(uploaded_at) => {
-                        let since = uploaded_at.filter(|time| *time <= now()).unwrap_or_else(|| self.cache().first_seen(placed.digest));
-                        notes.keep_public_since(since);
-                        return (placed, Ok(since));
+                        let stated = uploaded_at.filter(|time| *time <= now());
+                        let since = stated.unwrap_or_else(|| self.cache().first_seen(placed.digest));
+                        notes.keep_public_since(since, stated.is_none());
+                        return (Input { is_undated: stated.is_none(), ..placed }, Ok(since));
                     }
                     Err(error) if error.is_outage() => return (placed, Err(describe(&error))),
                     Err(_) => {}

@@ -26,12 +26,15 @@ impl<'c> Notes<'c> {
         Self { cache: &context.cache, date_name: name("input-date", &listed), scan_name: name("input-scan", &scanned) }
     }
 
-    pub(super) fn public_since(&self) -> Option<Timestamp> {
-        self.cache.own_derived(&self.date_name)?.parse().ok()
+    /// Returns since when the input has been public, and whether that is only the time at which this machine first saw it.
+    pub(super) fn public_since(&self) -> Option<(Timestamp, bool)> {
+        serde_json::from_slice(&self.cache.own_derived_bytes(&self.date_name)?).ok()
     }
 
-    pub(super) fn keep_public_since(&self, time: Timestamp) {
-        let _ = self.cache.put_own_derived(&self.date_name, &[time.to_string().as_bytes()]);
+    pub(super) fn keep_public_since(&self, time: Timestamp, is_undated: bool) {
+        if let Ok(bytes) = serde_json::to_vec(&(time, is_undated)) {
+            let _ = self.cache.put_own_derived(&self.date_name, &[&bytes]);
+        }
     }
 
     /// Returns the result of an earlier scan, unless it has expired.
