@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 
 use quorate_proto::order::way::ORDERED_WITHOUT;
-use quorate_proto::result::Outcome;
 use quorate_proto::verified::VerifiedStatement;
 use quorate_proto::{ArtifactId, Timestamp};
 use quorate_report::advice::advise_command;
@@ -35,17 +34,11 @@ impl Taint {
         // Only a responder knows whether a requested commit is good.
         let without = results.filter(|one| left_out(one).next().is_some() && !one.result().is_of_ordered_commit());
         let differing = taint::evidence(policy, artifact, without, &found.declarations);
-        let mut members = BTreeSet::new();
-        for statement in &differing {
-            if let Outcome::Different { differences, .. } = &statement.result().outcome {
-                members.extend(differences.members.iter().filter(|one| taint::is_foreign_code(one)).map(|one| one.member.clone()));
-            }
-        }
         Some(Self {
             artifact: artifact.clone(),
             time: differing.iter().map(|one| one.signed_at()).max()?,
             without: differing.iter().flat_map(|one| left_out(one)).cloned().collect(),
-            members,
+            members: differing.iter().flat_map(|one| taint::foreign_code(one.result())).map(|one| one.member.clone()).collect(),
             command: advise_command(artifact.digest),
         })
     }

@@ -18,20 +18,22 @@ use crate::policy::Policy;
 use crate::quorum::Quorum;
 use crate::version::TallyVersion;
 
-/// Returns whether a difference is code that the published file has, and that the rebuild lacks.
-pub fn is_foreign_code(difference: &Difference) -> bool {
-    let is_published = matches!(difference.class, DifferenceClass::Content | DifferenceClass::OnlyPublished | DifferenceClass::Opaque);
-    is_published && difference.executable == Executable::Code
+/// Lists the differences of a result that are code which the published file has, and which the rebuild lacks.
+pub fn foreign_code(result: &RebuildResult) -> impl Iterator<Item = &Difference> {
+    let differences = if let Outcome::Different { differences, .. } = &result.outcome { &differences.members[..] } else { &[] };
+    differences.iter().filter(|difference| {
+        let is_published = matches!(difference.class, DifferenceClass::Content | DifferenceClass::OnlyPublished | DifferenceClass::Opaque);
+        is_published && difference.executable == Executable::Code
+    })
 }
 
 /// Returns whether the published file has code that a result's build does not give.
 pub fn differs_in_code(result: &RebuildResult) -> bool {
     use Conclusion::{LikePredecessor, NoObjection, NoRepository, TooDifferent};
-    let Outcome::Different { differences, .. } = &result.outcome else { return false };
     match result.account.as_ref().map_or(NoObjection, |account| account.plain_conclusion()) {
-        conclusion if conclusion.accuses() => true,
+        conclusion if conclusion.accuses() => matches!(result.outcome, Outcome::Different { .. }),
         // The previous release may have been built with the same tool, so it excuses nothing here.
-        NoObjection | NoRepository | TooDifferent | LikePredecessor => differences.members.iter().any(is_foreign_code),
+        NoObjection | NoRepository | TooDifferent | LikePredecessor => foreign_code(result).next().is_some(),
         // The node has found that the differences are harmless, or that its own build was incomplete.
         _ => false,
     }

@@ -7,7 +7,7 @@ use quorate_proto::verified::VerifiedStatement;
 use quorate_proto::{Digest, FileName, Purl};
 use quorate_report::advice::advise_command;
 use quorate_tally::State;
-use quorate_tally::taint::is_foreign_code;
+use quorate_tally::taint::foreign_code;
 use quorate_verify::Server;
 use serde::Serialize;
 
@@ -43,13 +43,14 @@ impl Tainted {
         let mut files: BTreeMap<&str, Vec<String>> = BTreeMap::new();
         for statement in differing {
             let Outcome::Different { differences, .. } = &statement.result().outcome else { continue };
-            let report = match differences.report {
+            let lacks_lines = foreign_code(statement.result()).any(|one| files.get(one.member.as_str()).is_none_or(Vec::is_empty));
+            let report = match differences.report.filter(|_| lacks_lines) {
                 Some(digest) => {
                     server.blob(&digest).await.ok().flatten().and_then(|bytes| serde_json::from_slice::<ReportFile>(&bytes).ok())
                 }
                 None => None,
             };
-            for difference in differences.members.iter().filter(|one| is_foreign_code(one)) {
+            for difference in foreign_code(statement.result()) {
                 let lines = files.entry(&difference.member).or_default();
                 let reported = report.iter().flat_map(|report| &report.differences).find(|one| one.difference == *difference);
                 if lines.is_empty() {
