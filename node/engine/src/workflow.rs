@@ -16,7 +16,7 @@ use std::path::{Path, PathBuf};
 use quorate_inspect::checkout::tree;
 use quorate_proto::PackageType;
 
-pub(crate) use commit::Texts;
+pub(crate) use commit::{Part, Texts};
 pub(crate) use jobs::version_in;
 pub(crate) use scope::{inside, may_be_hint};
 
@@ -24,6 +24,8 @@ const FOLDER: &str = ".github/workflows";
 /// Most workflow files that are read, and the largest file.
 const FILES_MAX: usize = 64;
 const FILE_BYTES_MAX: u64 = 256 << 10;
+/// Parts of the names of actions that prepare the runner.
+const RUNNER_ACTIONS: [&str; 8] = ["actions/", "github/", "setup", "install", "cache", "harden", "token", "checkout"];
 
 /// Variables by name. Their values are literal. None is a secret, or steers the sandbox, its proxy or a package client.
 pub type Variables = BTreeMap<String, String>;
@@ -132,6 +134,11 @@ pub(crate) fn all_jobs(root: &Path) -> Vec<Job> {
     linked.map(|linked| linked.job).collect()
 }
 
+/// Returns whether an action only prepares the runner, which the node does itself.
+pub(crate) fn prepares_runner(action: &str) -> bool {
+    RUNNER_ACTIONS.iter().any(|part| action.contains(part))
+}
+
 fn workflows_in(root: &Path) -> Vec<PathBuf> {
     workflows_among(fs::read_dir(root.join(FOLDER)).into_iter().flatten().flatten().map(|entry| Path::new(FOLDER).join(entry.file_name())))
 }
@@ -159,8 +166,11 @@ fn text_of(bytes: &[u8]) -> String {
 /// Like [`publications`], for the workflows at `paths`. Pure.
 pub fn publications_in(paths: &[PathBuf], kind: PackageType, files: Files<'_>) -> Vec<Publication> {
     let mut found = Vec::new();
-    for path in paths.iter().filter(|path| files(path).is_some_and(|text| publish::is_mentioned(&text))) {
-        found.extend(publish::all(path, &jobs::read(path, files), kind));
+    for path in paths {
+        let Some(text) = files(path).filter(|text| publish::is_mentioned(text)) else { continue };
+        // A reusable workflow comes after its caller, because only the caller has its inputs.
+        let is_reusable = text.contains("workflow_call");
+        found.extend(publish::all(path, &jobs::read(path, files), kind).into_iter().map(|(rank, found)| ((rank, is_reusable), found)));
         found.sort_by_key(|(rank, _)| *rank);
         found.truncate(publish::FOUND_MAX);
     }

@@ -1,7 +1,7 @@
 //! Reads the workflows of a commit, and the settings that their tools read, from git alone. That is much cheaper than writing the tree.
 
 use std::cell::RefCell;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use quorate_inspect::git::repository::Repository;
@@ -10,7 +10,8 @@ use quorate_inspect::git::repository::objects::EntryKind;
 use quorate_proto::PackageType;
 use serde_json::Value;
 
-use super::{FILE_BYTES_MAX, FOLDER, Publication, is_yaml, jobs, publications_in, text_of, workflows_among};
+use super::scope::{Scope, may_be_hint};
+use super::{FILE_BYTES_MAX, FOLDER, Publication, Work, is_yaml, jobs, prepares_runner, publications_in, text_of, workflows_among};
 
 /// Most files that are read. Those near the top come first.
 const TEXTS_MAX: usize = 512;
@@ -40,11 +41,11 @@ impl Texts {
     ///
     /// The whole documents count, because a trigger, a condition or a matrix can switch a step on. Only the versions of other repositories'
     /// actions are left out, because an action that a rebuild runs is checked as an input.
-    pub(crate) fn release_documents(&self, kind: PackageType) -> Vec<Value> {
+    pub(crate) fn release_documents(&self, kind: PackageType) -> Vec<(PathBuf, Value)> {
         let documents = RefCell::new(Vec::new());
         let read_and_note = |path: &Path| {
             let text = self.0.get(path)?;
-            documents.borrow_mut().extend(jobs::parse(text).filter(|_| is_yaml(path)));
+            documents.borrow_mut().extend(jobs::parse(text).filter(|_| is_yaml(path)).map(|document| (path.to_owned(), document)));
             Some(text.clone())
         };
         let mut files: Vec<_> = self.publications(kind).into_iter().map(|publication| publication.file).collect();
@@ -53,8 +54,48 @@ impl Texts {
             jobs::read(&file, &read_and_note);
         }
         let mut documents = documents.into_inner();
-        documents.iter_mut().for_each(remove_action_versions);
+        documents.iter_mut().for_each(|(_, document)| remove_action_versions(document));
         documents
+    }
+
+    /// Returns the actions and variables of the release workflow that may change the published files, and that a rebuild may go without.
+    pub(crate) fn unreliable_parts(&self, kind: PackageType) -> BTreeSet<Part> {
+        let mut parts = BTreeSet::new();
+        for step in self.publications(kind).iter().take(1).flat_map(Publication::jobs).flat_map(|job| &job.steps) {
+            if let Work::Uses { action, reference, .. } = &step.work
+                && !prepares_runner(action)
+            {
+                parts.insert(Part::Action(format!("{action}@{reference}")));
+            }
+        }
+        for (_, document) in self.release_documents(kind) {
+            add_dropped_variables(&document, &mut parts);
+        }
+        parts
+    }
+}
+
+/// An action or a variable of a release workflow.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Part {
+    /// The action's name and reference, as `OWNER/REPOSITORY@REFERENCE`.
+    Action(String),
+    Variable {
+        name: String,
+        value: String,
+    },
+}
+
+fn add_dropped_variables(value: &Value, parts: &mut BTreeSet<Part>) {
+    match value {
+        Value::Array(items) => items.iter().for_each(|item| add_dropped_variables(item, parts)),
+        Value::Object(members) => {
+            let kept = Scope::default().with_env(value).variables();
+            let dropped = value["env"].as_object().into_iter().flatten().filter(|(name, _)| may_be_hint(name) && !kept.contains_key(*name));
+            parts.extend(dropped.map(|(name, value)| Part::Variable { name: name.clone(), value: value.to_string() }));
+            members.values().for_each(|member| add_dropped_variables(member, parts));
+        }
+        _ => {}
     }
 }
 

@@ -144,6 +144,14 @@ fn own_actions_and_workflows_are_followed_and_a_regular_release_is_first() {
 }
 
 #[test]
+fn a_reusable_workflow_gets_the_inputs_of_its_caller() {
+    let called = "on: workflow_call\njobs: { out: { env: { MODE: '${{ inputs.mode }}' }, steps: [run: npm publish] } }";
+    let caller = "jobs: { go: { uses: ./.github/workflows/a.yml, with: { mode: small } } }";
+    let found = read(PackageType::Npm, &[(".github/workflows/a.yml", called), (".github/workflows/b.yml", caller)]);
+    assert_eq!(pairs(&found[0].publish.variables), "MODE=small");
+}
+
+#[test]
 fn a_workflow_past_a_limit_gives_no_hints() {
     let with_action = job("uses: ./again\n      - run: npm publish");
     let count = |action| read(PackageType::Npm, &[(RELEASE, &with_action), ("again/action.yml", action)]).len();

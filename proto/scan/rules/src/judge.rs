@@ -120,6 +120,14 @@ impl Ruling {
         if self.conclusion.accuses() { Self::new(Conclusion::TooDifferent, None) } else { self }
     }
 
+    /// Adapts the decision of a source comparison to a rebuild that differs, but went without a new part of the release workflow.
+    ///
+    /// Nobody can tell whether that part has made the difference. So the release is held at any age, unless the comparison accuses it.
+    #[must_use]
+    pub const fn beside_unexplained_difference(self) -> Self {
+        if self.conclusion.accuses() { self } else { Self { conclusion: Conclusion::TooDifferent, ..self } }
+    }
+
     /// Returns the conclusion to sign.
     ///
     /// A trust downgrade is signed as `TooDifferent`, because clients that do not read risk signals would otherwise let the release pass

@@ -11,7 +11,7 @@ use quorate_proto::result::{Assist, is_commit};
 
 use super::scripts;
 use crate::ecosystem::{WORKFLOW_ACTION, WORKFLOW_COMMANDS, WORKFLOW_VARIABLES, assist};
-use crate::workflow::{Command, Job, Publication, Step, Variables, Work};
+use crate::workflow::{Command, Job, Publication, Step, Variables, Work, prepares_runner};
 
 /// Most steps that are run.
 const STEPS_MAX: usize = 32;
@@ -21,8 +21,6 @@ const IDLE_PROGRAMS: &str = "[ [[ cat corepack echo exit git ls pwd set sleep te
 const ONLINE_PROGRAMS: &str = "apt apt-get curl docker gh pip rustup sudo wget";
 /// Subcommands of package managers that make no published files.
 const IDLE_SUBCOMMANDS: &str = "add audit ci clean-install config i info install set view whoami";
-/// Parts of the names of actions that prepare the runner. The node does that itself.
-const RUNNER_ACTIONS: [&str; 8] = ["actions/", "github/", "setup", "install", "cache", "harden", "token", "checkout"];
 
 /// The steps before publishing.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -152,7 +150,7 @@ fn chores(step: &Step) -> Vec<Chore> {
             let known = commands.iter().filter(|command| makes(command) && !command.text.contains("${{"));
             known.map(|command| script(&command.text, &command.folder, &command.variables)).collect()
         }
-        Work::Uses { action, reference, inputs } if is_commit(reference) && !RUNNER_ACTIONS.iter().any(|part| action.contains(part)) => {
+        Work::Uses { action, reference, inputs } if is_commit(reference) && !prepares_runner(action) => {
             vec![Chore::Action(Action { name: action.clone(), commit: reference.clone(), inputs: inputs.clone() })]
         }
         Work::Uses { .. } => Vec::new(),

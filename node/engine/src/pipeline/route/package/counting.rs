@@ -6,6 +6,7 @@ use quorate_inspect::comparison::SourceComparison;
 use quorate_proto::Timestamp;
 use quorate_proto::result::NotAttemptedReason;
 use quorate_rules::judge::Ruling;
+use quorate_rules::judge::case::Code;
 
 use super::PackageRoute;
 use super::control::only_published;
@@ -42,7 +43,11 @@ pub(super) async fn conclude<E: PackageEcosystem>(
         let unbuilt = Target { refusal: target.refusal.or(Some(deferral)), deferral: Some(deferral), ..*target };
         let mut compared = PackageRoute::new(engine, &unbuilt, comparison);
         let own = Box::pin(rule(&mut compared, record)).await?;
-        let own = if ruling.is_against(&route.case()) { own } else { own.beside_uncounted_rebuild() };
+        let own = match (ruling.is_against(&route.case()), route.own_miss(ruling)) {
+            (false, _) => own.beside_uncounted_rebuild(),
+            (true, None) => own.beside_unexplained_difference(),
+            (true, Some(_)) => own,
+        };
         uncounted::finding(Box::pin(finish(compared, own, record)).await?, built.clone(), doubts)
     };
     waiting.update(&built, &finding);
@@ -63,7 +68,12 @@ impl<E: PackageEcosystem> PackageRoute<'_, E> {
     async fn doubts(&mut self, ruling: Ruling, record: &mut Record) -> Result<Vec<Doubt>, RebuildError> {
         // Inputs take back no finding, because an attacker could otherwise get rid of one by publishing a tool.
         if ruling.is_finding(&self.case()) {
-            return Ok(Vec::from_iter(self.own_miss(ruling)));
+            return Ok(Vec::from_iter(match self.own_miss(ruling) {
+                None if ruling.is_against(&self.case()) && self.comparison.case().unexplained.code < Code::New => {
+                    Box::pin(self.doubt_about_new_part()).await?
+                }
+                own_miss => own_miss,
+            }));
         }
         if let Some(doubt) = Doubt::of_lock_file(self.built()) {
             return Ok(vec![doubt]);

@@ -41,6 +41,38 @@ async fn a_match_lowers_a_missing_tag_to_a_weak_signal() {
 }
 
 #[tokio::test]
+async fn a_difference_is_only_held_if_the_build_went_without_a_new_part_of_the_workflow() {
+    let finding_with = async |earlier_step: &str, step: &str| {
+        let mut package = Package::new();
+        let fields = json!({ "files": ["dist"], "scripts": { "prepare": "node build.js" } });
+        for ((version, days), step) in [(EARLIER[0], earlier_step), (EARLIER[1], earlier_step), (("1.2.0", 1), step)] {
+            let workflow = format!("jobs: {{ out: {{ steps: [{step}, run: npm publish] }} }}");
+            package.tag(
+                version,
+                &[("package.json", &manifest(version, &fields)), BUILD, (".github/workflows/release.yml", &workflow)],
+                days,
+            );
+            let added = if version == "1.2.0" { ";\nglobalThis.buildLabel = 'spring';" } else { "" };
+            package.upload(version, &fields, &[("dist/out.js", &format!("module.exports = {}{added}", &version[2..3]))], days);
+        }
+        newest(package).await
+    };
+    let (checkout, label) = ("uses: actions/checkout@v4", "uses: acme/label@v2");
+    for (earlier_step, step, left_out) in [
+        (checkout, label, Some("the action acme/label@v2")),
+        ("uses: acme/label@v1", label, Some("the action acme/label@v2")),
+        (checkout, r#"{ run: ls, env: { LABEL: "two\nlines" } }"#, Some("the variable LABEL")),
+        (label, label, None),
+        (checkout, "uses: actions/checkout@v5", None),
+    ] {
+        let finding = finding_with(earlier_step, step).await;
+        let named = finding.assists.iter().find(|assist| assist.name == uncounted::UNCOUNTED_BUILD).map(|assist| assist.value.as_str());
+        let expected = if left_out.is_some() { Conclusion::TooDifferent } else { Conclusion::UnexplainedCode };
+        assert_eq!((finding.account.as_ref().unwrap().conclusion, named), (expected, left_out), "{earlier_step} then {step}");
+    }
+}
+
+#[tokio::test]
 async fn a_build_without_a_tool_does_not_count_if_it_only_lacks_a_usual_file() {
     let finding_with = async |earlier: &[(&str, &str)]| {
         let (mut package, tool) = (Package::new(), json!({ "tool": "github:example/tool" }));
