@@ -89,9 +89,9 @@ impl ArtifactData {
             sources: shared_sources(verdict, &results),
             cooldown_end: verdict.cooldown_end(&site.policy, results.iter().map(Arc::as_ref)),
         };
-        let taint = Taint::before(u64::MAX, &site.policy, &self.artifact, &self.found).filter(|_| verdict.state != State::Compromised);
+        let taint = Taint::before(u64::MAX, &site.policy, &self.artifact, &self.found);
         html! {
-            @if let Some(taint) = &taint { (inputs::taint(taint)) }
+            @if let Some(taint) = &taint { (inputs::taint(taint, verdict.state == State::Compromised)) }
             (banner(view, &summary))
             (self.declared(verdict, site))
             @if verdict.finding.is_some() && verdict.quorum_headline().is_none() {

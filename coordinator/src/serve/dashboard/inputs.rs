@@ -29,15 +29,18 @@ pub(super) fn built_with(builds: Option<&BuiltWith>) -> Markup {
     }
 }
 
-/// Renders the warning about a tainted file that no advisory blocks yet.
-pub(super) fn taint(taint: &Taint) -> Markup {
+/// Renders the warning about a tainted file, with the command that blocks it unless it is blocked already.
+pub(super) fn taint(taint: &Taint, is_blocked: bool) -> Markup {
     let without = taint.without.iter().map(String::as_str).collect::<Vec<_>>().join(", ");
     html! {
         section class="banner d-fail" aria-label="Tainted" {
             div class="big" { strong { "Tainted" } }
             p class="meaning break" { "This file has code that a quorum of rebuilds does not produce without " (words::plain(&without, NAME_CHARS)) "." }
-            p { "Those rebuilds were requested, so they change no verdict. Review " a href="#differences" { "the differences" } ", and block the file with an advisory:" }
-            pre tabindex="0" { code { (taint.command) } }
+            p { "Those rebuilds were requested, so they are no votes. Review " a href="#differences" { "the differences" } "." }
+            @if !is_blocked {
+                p { "Only an advisory blocks the file:" }
+                pre tabindex="0" { code { (taint.command) } }
+            }
         }
     }
 }

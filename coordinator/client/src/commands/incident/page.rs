@@ -68,8 +68,9 @@ fn head(report: &Report<'_>, name: &str) -> Markup {
     }
 }
 
-/// How the list has changed.
+/// Shows how the list has changed. An answer that repeats the previous one gets no row.
 fn timeline(answers: &[Count]) -> Markup {
+    let changes = answers.chunk_by(|a, b| (a.condemned, a.open, a.cleared) == (b.condemned, b.open, b.cleared)).map(|equal| &equal[0]);
     let most = answers.iter().map(Count::all).max().unwrap_or_default().max(1);
     let width = |number: usize| format!("width:{}%", number * 100 / most);
     html! {
@@ -78,7 +79,7 @@ fn timeline(answers: &[Count]) -> Markup {
             table.card {
                 thead { tr { th { "Asked" } th.num { "Tainted" } th.num { "Open" } th.num { "Cleared" } th.bars aria-hidden="true" {} } }
                 tbody {
-                    @for answer in answers {
+                    @for answer in changes {
                         tr {
                             td { (answer.asked_at.to_minute()) }
                             td.num { (answer.condemned) }
