@@ -16,7 +16,7 @@ use std::path::{Path, PathBuf};
 use quorate_inspect::checkout::tree;
 use quorate_proto::PackageType;
 
-pub(crate) use commit::{Part, Texts};
+pub(crate) use commit::Texts;
 pub(crate) use jobs::version_in;
 pub(crate) use scope::{inside, may_be_hint};
 
@@ -167,7 +167,7 @@ fn text_of(bytes: &[u8]) -> String {
 pub fn publications_in(paths: &[PathBuf], kind: PackageType, files: Files<'_>) -> Vec<Publication> {
     let mut found = Vec::new();
     for path in paths {
-        let Some(text) = files(path).filter(|text| publish::is_mentioned(text)) else { continue };
+        let Some(text) = files(path).filter(|text| publish::is_mentioned(text) || text.contains("./.github/workflows/")) else { continue };
         // A reusable workflow comes after its caller, because only the caller has its inputs.
         let is_reusable = text.contains("workflow_call");
         found.extend(publish::all(path, &jobs::read(path, files), kind).into_iter().map(|(rank, found)| ((rank, is_reusable), found)));

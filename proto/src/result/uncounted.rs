@@ -11,6 +11,9 @@ pub const UNCOUNTED_BUILD: &str = "uncounted-build";
 /// The name of the assist whose value is the time at which the build may begin to count.
 pub const RECHECK_AT: &str = "recheck-at";
 
+/// The name of the assist of a rebuild that differs, but went without a new part of the release workflow. Such a rebuild does count.
+pub const LEFT_OUT_PART: &str = "left-out-workflow-part";
+
 /// Returns the first reason why a result's build does not count, as a clause that can follow "because". `None` for any other result.
 pub fn because(assists: &[Assist]) -> Option<&str> {
     assists.iter().find(|assist| assist.name == UNCOUNTED_BUILD).map(|assist| assist.reason.as_str())

@@ -17,7 +17,7 @@ pub(super) fn built_with(builds: Option<&BuiltWith>) -> Markup {
         @if let Some(builds) = builds {
             section aria-labelledby="built-with" {
                 h2 id="built-with" { "Releases that were built with it" }
-                p { "Their rebuilds installed it too, so a match does not show that it has left them unchanged." }
+                p { "It may have added code to them, and their rebuilds would match anyway, because those installed it too." }
                 ul class="break" {
                     @for release in &builds.releases { li { a href=(package_path(release)) { (words::plain(&release.to_string(), NAME_CHARS)) } } }
                     @if builds.truncated { li { "and more" } }
@@ -36,7 +36,7 @@ pub(super) fn taint(taint: &Taint, is_blocked: bool) -> Markup {
         section class="banner d-fail" aria-label="Tainted" {
             div class="big" { strong { "Tainted" } }
             p class="meaning break" { "This file has code that a quorum of rebuilds does not produce without " (words::plain(&without, NAME_CHARS)) "." }
-            p { "Those rebuilds were requested, so they are no votes. Review " a href="#differences" { "the differences" } "." }
+            p { "The verdict below ignores those rebuilds, because somebody requested them. Review " a href="#differences" { "the differences" } "." }
             @if !is_blocked {
                 p { "Only an advisory blocks the file:" }
                 pre tabindex="0" { code { (taint.command) } }

@@ -8,8 +8,9 @@ use quorate_inspect::git::repository::Repository;
 use quorate_inspect::git::repository::command::GitError;
 use quorate_inspect::git::repository::objects::EntryKind;
 use quorate_proto::PackageType;
-use serde_json::Value;
+use serde_json::{Map, Value};
 
+use super::publish::is_mentioned;
 use super::scope::{Scope, may_be_hint};
 use super::{FILE_BYTES_MAX, FOLDER, Publication, Work, is_yaml, jobs, prepares_runner, publications_in, text_of, workflows_among};
 
@@ -58,42 +59,50 @@ impl Texts {
         documents
     }
 
-    /// Returns the actions and variables of the release workflow that may change the published files, and that a rebuild may go without.
+    /// Returns the parts of the release workflow that may change the published files, and that a rebuild may go without.
     pub(crate) fn unreliable_parts(&self, kind: PackageType) -> BTreeSet<Part> {
         let mut parts = BTreeSet::new();
         for step in self.publications(kind).iter().take(1).flat_map(Publication::jobs).flat_map(|job| &job.steps) {
-            if let Work::Uses { action, reference, .. } = &step.work
+            if let Work::Uses { action, reference, inputs } = &step.work
                 && !prepares_runner(action)
             {
-                parts.insert(Part::Action(format!("{action}@{reference}")));
+                parts.insert(Part { name: format!("the action {action}@{reference}"), content: format!("{inputs:?}") });
             }
         }
         for (_, document) in self.release_documents(kind) {
-            add_dropped_variables(&document, &mut parts);
+            add_computed_parts(&document, &mut parts);
+        }
+        // Another repository's workflow is not read at all, so only its name can show that it publishes.
+        for document in self.0.iter().filter(|(path, _)| path.starts_with(FOLDER)).filter_map(|(_, text)| jobs::parse(text)) {
+            for job in document["jobs"].as_object().into_iter().flat_map(Map::values) {
+                let called = job["uses"].as_str().filter(|uses| !uses.starts_with('.') && is_mentioned(uses));
+                parts.extend(called.map(|uses| Part { name: format!("the workflow {uses}"), content: job["with"].to_string() }));
+            }
         }
         parts
     }
 }
 
-/// An action or a variable of a release workflow.
+/// An action, a workflow, a variable or a script of a release workflow.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Part {
-    /// The action's name and reference, as `OWNER/REPOSITORY@REFERENCE`.
-    Action(String),
-    Variable {
-        name: String,
-        value: String,
-    },
+pub(crate) struct Part {
+    /// The words for people, such as `the action OWNER/REPOSITORY@REFERENCE`.
+    pub(crate) name: String,
+    /// Its inputs or its text, to compare it between releases.
+    content: String,
 }
 
-fn add_dropped_variables(value: &Value, parts: &mut BTreeSet<Part>) {
+/// Adds the variables that a rebuild drops, and the scripts with an expression.
+fn add_computed_parts(value: &Value, parts: &mut BTreeSet<Part>) {
     match value {
-        Value::Array(items) => items.iter().for_each(|item| add_dropped_variables(item, parts)),
+        Value::Array(items) => items.iter().for_each(|item| add_computed_parts(item, parts)),
         Value::Object(members) => {
             let kept = Scope::default().with_env(value).variables();
             let dropped = value["env"].as_object().into_iter().flatten().filter(|(name, _)| may_be_hint(name) && !kept.contains_key(*name));
-            parts.extend(dropped.map(|(name, value)| Part::Variable { name: name.clone(), value: value.to_string() }));
-            members.values().for_each(|member| add_dropped_variables(member, parts));
+            parts.extend(dropped.map(|(name, value)| Part { name: format!("the variable {name}"), content: value.to_string() }));
+            let script = value["run"].as_str().filter(|script| script.contains("${{") || script.contains("GITHUB_ENV"));
+            parts.extend(script.map(|script| Part { name: "a script with a computed value".to_owned(), content: script.to_owned() }));
+            members.values().for_each(|member| add_computed_parts(member, parts));
         }
         _ => {}
     }

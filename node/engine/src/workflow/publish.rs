@@ -67,7 +67,7 @@ pub(super) struct Rank {
 
 /// Whether a workflow's text can publish at all. Others need not be parsed.
 pub(super) fn is_mentioned(text: &str) -> bool {
-    ["publish", "twine", "maturin", "release", "changesets", "./.github/workflows/"].iter().any(|word| text.contains(word))
+    ["publish", "twine", "maturin", "release", "changesets"].iter().any(|word| text.contains(word))
 }
 
 /// The publications of the workflow `file`.

@@ -42,6 +42,25 @@ fn release_documents_change_with_anything_but_comments_and_versions_of_actions()
 }
 
 #[test]
+fn a_new_part_that_a_rebuild_may_go_without_is_named() {
+    let workflow = "jobs:\n  out:\n    steps:\n      - uses: actions/checkout@v4\n      - uses: acme/label@v1\n      - run: make\n      \
+                    - run: npm publish\n      - uses: acme/announce@v1\n  far: { uses: acme/flows/publish.yml@v1, with: { channel: a } }";
+    let parts = |old: &str, new: &str| Texts([(RELEASE.into(), workflow.replace(old, new))].into()).unreliable_parts(PackageType::Npm);
+    for (old, new, expected) in [
+        ("checkout@v4", "checkout@v5", None),
+        ("announce@v1", "announce@v2", None),
+        ("run: make", "{ run: make all, env: { MODE: small, NPM_TOKEN: '${{ secrets.NPM }}' } }", None),
+        ("label@v1", "label@v2", Some("the action acme/label@v2")),
+        ("channel: a", "channel: b", Some("the workflow acme/flows/publish.yml@v1")),
+        ("run: make", r#"{ run: make, env: { LABEL: "two\nlines" } }"#, Some("the variable LABEL")),
+        ("run: make", "run: MODE=${{ vars.MODE }} make", Some("a script with a computed value")),
+    ] {
+        let new_parts: Vec<_> = parts(old, new).difference(&parts("", "")).map(|part| part.name.clone()).collect();
+        assert_eq!(new_parts, Vec::from_iter(expected), "{new}");
+    }
+}
+
+#[test]
 fn needed_jobs_come_first_with_their_tools_and_variables() {
     let text = r#"
 on: push

@@ -112,20 +112,12 @@ impl Ruling {
         self.is_against(case) || self.signed() == Conclusion::TooDifferent
     }
 
-    /// Adapts the decision of a source comparison to a rebuild that has not accused the release, but does not count.
+    /// Turns an accusation into a hold at any age, because the publisher's build may have generated the unexplained code.
     ///
-    /// The build may have generated the code that the comparison cannot explain. So the release is held at any age, and is not accused.
+    /// That is so if a matching rebuild does not count, or if a differing one went without a new part of the release workflow.
     #[must_use]
-    pub const fn beside_uncounted_rebuild(self) -> Self {
+    pub const fn without_accusation(self) -> Self {
         if self.conclusion.accuses() { Self::new(Conclusion::TooDifferent, None) } else { self }
-    }
-
-    /// Adapts the decision of a source comparison to a rebuild that differs, but went without a new part of the release workflow.
-    ///
-    /// Nobody can tell whether that part has made the difference. So the release is held at any age, unless the comparison accuses it.
-    #[must_use]
-    pub const fn beside_unexplained_difference(self) -> Self {
-        if self.conclusion.accuses() { self } else { Self { conclusion: Conclusion::TooDifferent, ..self } }
     }
 
     /// Returns the conclusion to sign.

@@ -216,6 +216,7 @@ impl FileFacts {
             differences: self.differences.clone(),
             inconclusive_because: None,
             uncounted_because: None,
+            left_out_part: None,
             method: Method::Comparison,
         }
     }

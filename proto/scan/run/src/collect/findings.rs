@@ -72,6 +72,9 @@ pub struct Evidence {
     /// Why a rebuild has neither verified nor cleared the file, although it gave a package.
     #[serde(default)]
     pub(crate) uncounted_because: Option<String>,
+    /// Says which new part of the release workflow a differing rebuild went without.
+    #[serde(default)]
+    pub(crate) left_out_part: Option<String>,
     pub(crate) method: Method,
 }
 
@@ -159,6 +162,7 @@ impl Evidence {
             differences: text(differences),
             inconclusive_because: None,
             uncounted_because: None,
+            left_out_part: None,
             method: Method::Comparison,
         }
     }
@@ -168,6 +172,7 @@ impl Evidence {
         Self {
             inconclusive_because: inconclusive_because(&result).map(str::to_owned),
             uncounted_because: uncounted::because(&result.assists).map(str::to_owned),
+            left_out_part: result.assists.iter().find(|assist| assist.name == uncounted::LEFT_OUT_PART).map(|assist| assist.reason.clone()),
             outcome: result.outcome,
             source: result.source,
             account: result.account.map(|account| *account),

@@ -52,6 +52,10 @@ pub(super) fn explanation(decided: &Decided<'_>, file: Option<&CheckedFile>) -> 
     if has_unexplained_bundle(file) && decided.result.details.departure != Some(Weight::Downgraded) {
         return vec![Prose::new(UNEXPLAINED_BUNDLE)];
     }
+    if let Some(left_out) = file.evidence.as_ref().and_then(|evidence| evidence.left_out_part.as_ref()) {
+        let text = Prose::new("The package has code that its rebuild lacks. Nobody can tell whether that is a payload, because ");
+        return [text.quoting(left_out).then(".")].into_iter().chain(of_signals(decided)).collect();
+    }
     let signals = of_signals(decided);
     let mut paragraphs = match clause {
         Some(Clause::Departure) if !signals.is_empty() => signals,

@@ -5,14 +5,16 @@
 
 use quorate_inspect::memory::PreviousRelease;
 use quorate_inspect::source::ResolveError;
+use quorate_proto::result::Assist;
+use quorate_proto::result::uncounted::LEFT_OUT_PART;
 
 use super::PackageRoute;
-use crate::ecosystem::{PackageEcosystem, WORKFLOW_ACTION, WORKFLOW_COMMANDS, WORKFLOW_VARIABLES};
+use crate::ecosystem::{PackageEcosystem, WORKFLOW_ACTION, WORKFLOW_COMMANDS, WORKFLOW_VARIABLES, assist};
 use crate::pipeline::RebuildError;
 use crate::pipeline::inputs::SETTLED_AGE;
 use crate::pipeline::route::Route as _;
 use crate::pipeline::uncounted::Doubt;
-use crate::workflow::{Part, Texts};
+use crate::workflow::Texts;
 
 impl<E: PackageEcosystem> PackageRoute<'_, E> {
     /// Returns a doubt if the build's workflow differs from that of an earlier release, for as long as the release would not pass without
@@ -27,26 +29,27 @@ impl<E: PackageEcosystem> PackageRoute<'_, E> {
         let problem = Box::pin(self.engine.problem_without_rebuild(self.target.release, self.released_at())).await;
         Ok(problem.map(|(problem, recheck_at)| Doubt {
             subject: "the release workflow".to_owned(),
-            reason: format!("{change}, and without a rebuild the release {problem}"),
+            reason: format!("{change}, so the result without a rebuild stands: the release {problem}"),
             recheck_at,
         }))
     }
 
-    /// Returns a doubt if the build went without an action or a variable that is new in the release workflow.
+    /// Returns an assist if the build may have gone without a part of the release workflow that the previous release did not have.
     ///
-    /// A control build cannot show what such a part does to the files, because the previous release was made without it.
-    pub(super) async fn doubt_about_new_part(&self) -> Result<Option<Doubt>, RebuildError> {
+    /// A control build cannot show what such a part does to the files.
+    pub(super) async fn new_part_left_out(&self) -> Result<Option<Assist>, RebuildError> {
         let Some((kind, previous)) = self.target.release.package.kind().zip(self.comparison.previous.first()) else { return Ok(None) };
         let Some(own) = self.own_workflows().await? else { return Ok(None) };
         let earlier = self.workflows_of(&previous.repository, &previous.commit).await?.unreliable_parts(kind);
-        let has_run = |action: &str| self.built().assists.iter().any(|assist| assist.name == WORKFLOW_ACTION && assist.value == action);
-        let subject = own.unreliable_parts(kind).difference(&earlier).find_map(|part| match part {
-            Part::Action(action) => (!has_run(action)).then(|| format!("the action {action}")),
-            Part::Variable { name, .. } => Some(format!("the variable {name}")),
-        });
-        Ok(subject.map(|subject| {
-            let reason = format!("it differs, but went without {subject}, which has changed in the workflow since {}", previous.version);
-            Doubt { subject, reason, recheck_at: None }
+        let run_actions = || self.built().assists.iter().filter(|assist| assist.name == WORKFLOW_ACTION);
+        let parts = own.unreliable_parts(kind);
+        let left_out = parts.difference(&earlier).find(|part| run_actions().all(|action| !part.name.ends_with(&action.value)));
+        Ok(left_out.map(|part| {
+            let reason = format!(
+                "the rebuild went without {}, which the release workflow has gained or changed since {}",
+                part.name, previous.version
+            );
+            assist(LEFT_OUT_PART, &part.name, &reason)
         }))
     }
 

@@ -4,6 +4,7 @@
 
 use quorate_inspect::comparison::SourceComparison;
 use quorate_proto::Timestamp;
+use quorate_proto::account::Conclusion;
 use quorate_proto::result::NotAttemptedReason;
 use quorate_rules::judge::Ruling;
 use quorate_rules::judge::case::Code;
@@ -37,17 +38,14 @@ pub(super) async fn conclude<E: PackageEcosystem>(
     record.lap("inputs");
     let built = route.built().clone();
     let finding = if doubts.is_empty() {
+        let ruling = Box::pin(route.beside_new_workflow_parts(ruling)).await?;
         Box::pin(finish(route, ruling, record)).await?
     } else {
         let deferral = NotAttemptedReason::UnsupportedKind;
         let unbuilt = Target { refusal: target.refusal.or(Some(deferral)), deferral: Some(deferral), ..*target };
         let mut compared = PackageRoute::new(engine, &unbuilt, comparison);
         let own = Box::pin(rule(&mut compared, record)).await?;
-        let own = match (ruling.is_against(&route.case()), route.own_miss(ruling)) {
-            (false, _) => own.beside_uncounted_rebuild(),
-            (true, None) => own.beside_unexplained_difference(),
-            (true, Some(_)) => own,
-        };
+        let own = if ruling.is_against(&route.case()) { own } else { own.without_accusation() };
         uncounted::finding(Box::pin(finish(compared, own, record)).await?, built.clone(), doubts)
     };
     waiting.update(&built, &finding);
@@ -68,12 +66,7 @@ impl<E: PackageEcosystem> PackageRoute<'_, E> {
     async fn doubts(&mut self, ruling: Ruling, record: &mut Record) -> Result<Vec<Doubt>, RebuildError> {
         // Inputs take back no finding, because an attacker could otherwise get rid of one by publishing a tool.
         if ruling.is_finding(&self.case()) {
-            return Ok(Vec::from_iter(match self.own_miss(ruling) {
-                None if ruling.is_against(&self.case()) && self.comparison.case().unexplained.code < Code::New => {
-                    Box::pin(self.doubt_about_new_part()).await?
-                }
-                own_miss => own_miss,
-            }));
+            return Ok(Vec::from_iter(self.own_miss(ruling)));
         }
         if let Some(doubt) = Doubt::of_lock_file(self.built()) {
             return Ok(vec![doubt]);
@@ -85,6 +78,17 @@ impl<E: PackageEcosystem> PackageRoute<'_, E> {
         }
         let of_commands = Box::pin(self.doubt_about_commands()).await?;
         Ok(unsettled.into_iter().map(|input| input.doubt).chain(of_commands).collect())
+    }
+
+    /// Holds a release at any age instead of accusing it, if a new part of its release workflow may explain why the rebuild differs.
+    async fn beside_new_workflow_parts(&mut self, ruling: Ruling) -> Result<Ruling, RebuildError> {
+        let is_of_rebuild = matches!(ruling.conclusion, Conclusion::UnexplainedCode | Conclusion::TooDifferent)
+            && self.rebuilt.is_some()
+            && self.comparison.case().unexplained.code < Code::New;
+        let left_out = if is_of_rebuild { Box::pin(self.new_part_left_out()).await? } else { None };
+        let Some((left_out, built)) = left_out.zip(self.built.as_mut()) else { return Ok(ruling) };
+        built.assists.insert(0, left_out);
+        Ok(ruling.without_accusation())
     }
 
     /// Builds once more, with the registry as it was before the `unsettled` inputs appeared. Returns the finding if it is a match that counts.

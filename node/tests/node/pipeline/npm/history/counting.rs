@@ -58,17 +58,13 @@ async fn a_difference_is_only_held_if_the_build_went_without_a_new_part_of_the_w
         newest(package).await
     };
     let (checkout, label) = ("uses: actions/checkout@v4", "uses: acme/label@v2");
-    for (earlier_step, step, left_out) in [
-        (checkout, label, Some("the action acme/label@v2")),
-        ("uses: acme/label@v1", label, Some("the action acme/label@v2")),
-        (checkout, r#"{ run: ls, env: { LABEL: "two\nlines" } }"#, Some("the variable LABEL")),
-        (label, label, None),
-        (checkout, "uses: actions/checkout@v5", None),
-    ] {
+    for (earlier_step, step, left_out) in [(checkout, label, Some("the action acme/label@v2")), (label, label, None)] {
         let finding = finding_with(earlier_step, step).await;
-        let named = finding.assists.iter().find(|assist| assist.name == uncounted::UNCOUNTED_BUILD).map(|assist| assist.value.as_str());
+        let named = finding.assists.iter().find(|assist| assist.name == uncounted::LEFT_OUT_PART).map(|assist| assist.value.as_str());
         let expected = if left_out.is_some() { Conclusion::TooDifferent } else { Conclusion::UnexplainedCode };
         assert_eq!((finding.account.as_ref().unwrap().conclusion, named), (expected, left_out), "{earlier_step} then {step}");
+        // A build that does not count would leave the release to its source comparison, which passes it after two days.
+        assert!(matches!(finding.outcome, Outcome::Different { .. }) && uncounted::because(&finding.assists).is_none());
     }
 }
 

@@ -63,6 +63,16 @@ impl<'a> Summary<'a> {
             let Some(remark) = package.row.review.as_ref().and_then(|review| review.unchecked.as_ref()) else { continue };
             details.push(Prose::new("Not checked for ").quoting(package.name_at_version()).then(format!(": {remark}.")));
         }
+        for package in passed() {
+            let Some(reason) = &package.assessment.uncounted_rebuild else { continue };
+            details.push(
+                Prose::new("The rebuild of ")
+                    .quoting(package.name_at_version())
+                    .then(" does not count, because ")
+                    .quoting(reason)
+                    .then("."),
+            );
+        }
         details.extend(super::actions::unseen_moves(self.packages));
         details.extend(self.report.network_summary());
         details.extend(self.report.trust.iter().flat_map(crate::TrustCheck::warnings));
