@@ -7,10 +7,12 @@ and the rebuild must end the hold. That shows that the rebuild works, so that th
 
 import json
 from collections import Counter
+from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from enum import StrEnum
-from itertools import product
+from functools import partial
+from itertools import product, starmap
 
 from bench import WORKERS, Run, Scanner, SetupError
 from fixtures import DAY, FORGE, HOUR, OWNER, PAYLOADS, Kind, Release, write_repository
@@ -23,6 +25,7 @@ EARLIER_AGES = {"1.0.0": 700 * DAY, "1.1.0": 600 * DAY}
 # These are all within the 48 hours for which generated code is held.
 RELEASE_AGES = [HOUR, 5 * HOUR, 30 * HOUR]
 HEAD_STARTS = [300, 6 * HOUR]
+BESIDE_NEW_ACTION = "beside-new-action"
 STATUSES = ["pass", "hold", "fail"]
 BUILD = """const fs = require("fs");
 fs.mkdirSync("dist", {{ recursive: true }});
@@ -167,9 +170,13 @@ def publish(host: Host, case: Case, name: str, release_age: int, timing: Timing 
     host.publish([*earlier, *([direct] if timing and case.place is Place.OWN_EARLIER_VERSION else []), release])
 
 
+def rebuild_options(run: Run) -> list[str]:
+    return ["--rebuild=all", "--machine-toolchains", "--no-debian", f"--dir={run.new_directory()}"]
+
+
 def statuses(run: Run, host: Host, name: str) -> tuple[str, str, str]:
     """Scans a package without and with a rebuild. Returns the two statuses, and the reports in a few words."""
-    rebuilding = ["--rebuild=all", "--machine-toolchains", "--no-debian", f"--dir={run.new_directory()}"]
+    rebuilding = rebuild_options(run)
     scans = [Scanner(run, host, run.new_directory(), run.new_directory()).scan(f"npm:{name}@1.2.0", *more) for more in ([], rebuilding)]
     told = f"without a rebuild: {scans[0]}; with one: {scans[1]}"
     if any(len(scan.packages) != 1 or scan.packages[0]["status"] not in STATUSES for scan in scans):
@@ -194,10 +201,29 @@ def outcome(run: Run, host: Host, case: Case) -> str:
     return {"pass": "passed either way", "hold": "held", "fail": "failed"}[rebuilt]
 
 
+def outcome_beside_new_action(run: Run, host: Host) -> str:
+    """A payload that the rebuild lacks must stay held after its cooldown, also in a later plain scan, if the workflow has a new action."""
+    name = BESIDE_NEW_ACTION
+    releases = [*history(name), append_to_bundle(built_release(name, "1.2.0", 20 * DAY, own_code("1.2.0"), {}), PAYLOAD)]
+    for release, step in zip(releases, ["run: ls", "run: ls", "uses: acme/label@v1"], strict=True):
+        release.committed[".github/workflows/release.yml"] = WORKFLOW.replace("run: {step}", step).encode()
+    write_repository(host.repositories, f"{OWNER}/{name}", releases)
+    host.publish(releases)
+    scanner = Scanner(run, host, run.new_directory(), run.new_directory())
+    before, rebuilt, after = (scanner.scan(f"npm:{name}@1.2.0", *more) for more in ([], rebuild_options(run), []))
+    if before.packages[0]["status"] != "pass":
+        raise SetupError(f"only a rebuild must find the payload in {name}: {before}")
+    if [scan.packages[0]["status"] for scan in (rebuilt, after)] != ["hold", "hold"]:
+        run.report(name, [f"with a rebuild: {rebuilt}; afterwards: {after}"])
+        return "violated"
+    return "held"
+
+
 def check(run: Run) -> Counter[str]:
-    cases = [Case(place, is_locked) for place, is_locked in product(Place, (False, True))]
-    chosen = [case for case in cases if not run.only or str(case) in run.only]
+    checks = {str(case): partial(outcome, case=case) for case in starmap(Case, product(Place, (False, True)))}
+    named: dict[str, Callable[[Run, Host], str]] = {**checks, BESIDE_NEW_ACTION: outcome_beside_new_action}
+    chosen = [one for name, one in named.items() if not run.only or name in run.only]
     if not chosen:
         raise SetupError(f"there is no case {run.only[0]}")
     with run.new_host() as host, ThreadPoolExecutor(WORKERS) as workers:
-        return Counter(workers.map(lambda case: outcome(run, host, case), chosen))
+        return Counter(workers.map(lambda one: one(run, host), chosen))

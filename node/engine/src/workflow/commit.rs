@@ -70,7 +70,7 @@ impl Texts {
             }
         }
         for (_, document) in self.release_documents(kind) {
-            add_computed_parts(&document, &mut parts);
+            add_computed_parts(&document, &document, &mut parts);
         }
         // Another repository's workflow is not read at all, so only its name can show that it publishes.
         for document in self.0.iter().filter(|(path, _)| path.starts_with(FOLDER)).filter_map(|(_, text)| jobs::parse(text)) {
@@ -92,17 +92,18 @@ pub(crate) struct Part {
     content: String,
 }
 
-/// Adds the variables that a rebuild drops, and the scripts with an expression.
-fn add_computed_parts(value: &Value, parts: &mut BTreeSet<Part>) {
+/// Adds the variables that a rebuild drops, and the scripts with an expression. Any part of the `document` may feed a variable.
+fn add_computed_parts(value: &Value, document: &Value, parts: &mut BTreeSet<Part>) {
     match value {
-        Value::Array(items) => items.iter().for_each(|item| add_computed_parts(item, parts)),
+        Value::Array(items) => items.iter().for_each(|item| add_computed_parts(item, document, parts)),
         Value::Object(members) => {
             let kept = Scope::default().with_env(value).variables();
             let dropped = value["env"].as_object().into_iter().flatten().filter(|(name, _)| may_be_hint(name) && !kept.contains_key(*name));
-            parts.extend(dropped.map(|(name, value)| Part { name: format!("the variable {name}"), content: value.to_string() }));
-            let script = value["run"].as_str().filter(|script| script.contains("${{") || script.contains("GITHUB_ENV"));
-            parts.extend(script.map(|script| Part { name: "a script with a computed value".to_owned(), content: script.to_owned() }));
-            members.values().for_each(|member| add_computed_parts(member, parts));
+            parts.extend(dropped.map(|(name, _)| Part { name: format!("the variable {name}"), content: document.to_string() }));
+            let script = value["run"].as_str().unwrap_or_default();
+            let line = script.lines().find(|line| line.contains("${{") || line.contains("GITHUB_ENV")).map(str::trim);
+            parts.extend(line.map(|line| Part { name: format!("the command `{line:.100}`"), content: script.to_owned() }));
+            members.values().for_each(|member| add_computed_parts(member, document, parts));
         }
         _ => {}
     }

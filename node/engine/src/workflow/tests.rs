@@ -53,7 +53,7 @@ fn a_new_part_that_a_rebuild_may_go_without_is_named() {
         ("label@v1", "label@v2", Some("the action acme/label@v2")),
         ("channel: a", "channel: b", Some("the workflow acme/flows/publish.yml@v1")),
         ("run: make", r#"{ run: make, env: { LABEL: "two\nlines" } }"#, Some("the variable LABEL")),
-        ("run: make", "run: MODE=${{ vars.MODE }} make", Some("a script with a computed value")),
+        ("run: make", "run: MODE=${{ vars.MODE }} make", Some("the command `MODE=${{ vars.MODE }} make`")),
     ] {
         let new_parts: Vec<_> = parts(old, new).difference(&parts("", "")).map(|part| part.name.clone()).collect();
         assert_eq!(new_parts, Vec::from_iter(expected), "{new}");

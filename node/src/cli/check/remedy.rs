@@ -46,7 +46,7 @@ const ASSISTS: &[(&[&str], &str)] = &[
     (&["workflow-python", "workflow-node", "workflow-go"], "keep this version in the release workflow, where nodes read it"),
     (&["workflow-cargo"], "no change is needed if every version of Rust gives the same files; nodes use the one that they have"),
     (
-        &["workflow-commands", "workflow-action", "workflow-variables", "left-out-action"],
+        &["workflow-commands", "workflow-action", "workflow-variables", "left-out-action", "left-out-workflow-part"],
         "move this part of the release workflow into the package's own build",
     ),
     (

@@ -130,7 +130,11 @@ async fn a_bundle_with_a_young_dependency_is_verified_once_that_has_settled() {
     let project = Project::with_dependency_from("2099-01-01T00:00:00Z").await;
     let waiting = project.rebuild("acme/greet@v2").await;
     assert_ends(&waiting, "source-unavailable", Conclusion::NotRebuilt);
-    assert!(uncounted::because(&waiting.assists).unwrap().starts_with("its build used helper 1.0.0, which is held"));
+    assert!(
+        uncounted::because(&waiting.assists)
+            .unwrap()
+            .starts_with("its build used helper 1.0.0, which has no upload time in its registry, and is held")
+    );
 
     let later = Engine::new(project.bench.config.clone()).unwrap().judging_inputs_at_age(Some(Duration::from_hours(15 * 24)));
     let counted = later.rebuild(&Job::of("pkg:github/acme/greet@v2".parse().unwrap()), &Silent).await.unwrap();

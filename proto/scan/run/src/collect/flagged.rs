@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use quorate_proto::account::{Account, Conclusion as Answer};
 use quorate_proto::declaration::VerifiedDeclaration;
+use quorate_proto::result::uncounted::LEFT_OUT_PART;
 use quorate_proto::result::{Outcome, RebuildResult};
 use quorate_proto::{ArtifactId, Digest};
 use quorate_registries::cache::Cache;
@@ -83,12 +84,14 @@ impl FlaggingRebuild {
     fn flags(&self, artifact: &ArtifactId) -> bool {
         let lacks_commit = |account: &Account| account.conclusion.accuses() && account.conclusion.awaits_commit();
         let needs_no_build = self.result.account.as_deref().is_some_and(|account| lacks_commit(account) || account.sum.is_some());
-        // A bundle with code that no source produces is held, not failed, if the previous release differs too. That hold must last as well.
+        // Code that no source produces is held, not failed, if an action's previous release differs too, or if the rebuild went without a
+        // new part of the release workflow. Those holds must last as well.
         let is_too_different = self.result.account.as_deref().is_some_and(|account| account.conclusion == Answer::TooDifferent);
-        let holds_bundle = is_too_different && artifact.slot.package.is_action();
+        let went_without_part = self.result.assists.iter().any(|assist| assist.name == LEFT_OUT_PART);
+        let holds_code = is_too_different && (artifact.slot.package.is_action() || went_without_part);
         matches!(self.result.outcome, Outcome::Different { .. })
             && !needs_no_build
-            && (holds_bundle || self.conclude(artifact, &Policy::without_operators(), &[]).disposition == Disposition::Violated)
+            && (holds_code || self.conclude(artifact, &Policy::without_operators(), &[]).disposition == Disposition::Violated)
     }
 
     fn conclude(&self, artifact: &ArtifactId, policy: &Policy, vouches: &[Arc<VerifiedDeclaration>]) -> Conclusion {

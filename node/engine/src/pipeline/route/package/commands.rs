@@ -46,7 +46,7 @@ impl<E: PackageEcosystem> PackageRoute<'_, E> {
         let left_out = parts.difference(&earlier).find(|part| run_actions().all(|action| !part.name.ends_with(&action.value)));
         Ok(left_out.map(|part| {
             let reason = format!(
-                "the rebuild went without {}, which the release workflow has gained or changed since {}",
+                "the rebuild went without {}, which is new in the release workflow or has other inputs than for {}",
                 part.name, previous.version
             );
             assist(LEFT_OUT_PART, &part.name, &reason)
