@@ -15,3 +15,5 @@ pub mod receiver;
 pub mod remove;
 pub mod setup;
 pub mod watch;
+
+pub use config_file::Location;

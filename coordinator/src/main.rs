@@ -8,7 +8,9 @@ use std::process::ExitCode;
 use anyhow::Context as _;
 use clap::{CommandFactory as _, Parser, Subcommand, ValueEnum};
 use quorate_coordinator::commands::check::check;
-use quorate_coordinator::commands::{backup, drill, invitations, invite, moving, policy, publisher, receiver, remove, setup, watch};
+use quorate_coordinator::commands::{
+    Location, backup, drill, invitations, invite, moving, policy, publisher, receiver, remove, setup, watch,
+};
 use quorate_coordinator::config::make_log;
 use quorate_coordinator::daemon::{Ended, FirstSignature, run_file};
 use quorate_coordinator::peers::old_copy::OldCopy;
@@ -51,36 +53,34 @@ enum Command {
     },
     /// Run the coordinator.
     Run {
-        /// The configuration file.
-        #[arg(long)]
-        config: PathBuf,
+        #[command(flatten)]
+        location: Location,
         /// Sign even if no known peer, witness or mirror has answered. Never use this after restoring a backup.
         #[arg(long)]
         alone: bool,
     },
-    /// Print a single-use invitation token for a new operator. The coordinator may be running.
+    /// Print a single-use invitation token for a new operator.
     Invite(invite::Arguments),
-    /// List or withdraw invitations. The coordinator may be running.
+    /// List or withdraw invitations.
     Invitations(invitations::Arguments),
-    /// Remove an operator from the network. The coordinator may be running.
+    /// Remove an operator from the network.
     Remove(remove::Arguments),
-    /// Change the list of packages that nodes rebuild. The coordinator may be running.
+    /// Change the list of packages that nodes rebuild.
     Watch(watch::Arguments),
-    /// Print or replace the current policy. The coordinator may be running.
+    /// Print or replace the current policy.
     Policy(policy::Arguments),
-    /// Import attestations that operators publish as files. The coordinator may be running.
+    /// Import attestations that operators publish as files.
     Publisher(publisher::Arguments),
-    /// Add, list or remove alert destinations. The coordinator may be running.
+    /// Add, list or remove alert destinations.
     Receiver(receiver::Arguments),
-    /// Enable or disable the transparency log's backup. The coordinator may be running.
+    /// Enable or disable the transparency log's backup.
     Backup(backup::Arguments),
     /// Move the transparency log to or from a shared store. Stop the coordinator first.
     Move(moving::Arguments),
-    /// Verify the transparency log's root hash and the index in a data directory.
+    /// Verify the transparency log's root hash and the index. Stop the coordinator first.
     Check {
-        /// The data directory of a stopped coordinator.
-        #[arg(long)]
-        dir: PathBuf,
+        #[command(flatten)]
+        location: Location,
     },
     /// Run canary tests, which detect operators that report a match for a tampered file.
     Drill(drill::Arguments),
@@ -126,7 +126,8 @@ fn dispatch(command: Command) -> anyhow::Result<()> {
     match command {
         Command::Setup(arguments) => setup::run(&arguments),
         Command::Init { dir, origin } => init(&dir, &origin),
-        Command::Run { config, alone } => {
+        Command::Run { location, alone } => {
+            let config = location.config()?;
             let first = if alone { FirstSignature::Alone } else { FirstSignature::Confirmed };
             match tokio::runtime::Runtime::new().context("starting the runtime")?.block_on(run_file(&config, first))? {
                 Ended::Told | Ended::PolicyChanged => Ok(()),
@@ -145,7 +146,8 @@ fn dispatch(command: Command) -> anyhow::Result<()> {
         Command::Receiver(arguments) => receiver::run(&arguments),
         Command::Backup(arguments) => backup::run(&arguments),
         Command::Move(arguments) => moving::run(&arguments),
-        Command::Check { dir } => {
+        Command::Check { location } => {
+            let dir = location.data_dir()?;
             let report = check(&Paths::new(&dir)).with_context(|| format!("checking `{}`", dir.display()))?;
             println!("{report}");
             Ok(())

@@ -26,7 +26,7 @@ fn of_setting(missing: &MissingSetting) -> &'static str {
              \x20     quorate trust init --server https://quorate.example\n\
              \x20     quorate trust init --operator alpha=ed25519:… --operator bravo=ed25519:…"
         }
-        MissingSetting::Server => "pass --server URL or set QUORATE_SERVER. A bundle needs no server: quorate verify --bundle FILE",
+        MissingSetting::Server => "pass --server URL or set QUORATE_SERVER to the address of your network's coordinator",
     }
 }
 

@@ -1,12 +1,11 @@
 //! The command `quorate-coordinator backup`, and the steps with which other commands keep the access list current.
 
 use quorate_manual::say;
-use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use anyhow::ensure;
 
-use super::config_file::{CONFIG, load};
+use super::config_file::{Location, load};
 use crate::backup::access::Access;
 use crate::backup::settings::{Settings, is_confirmed};
 use crate::config::Config;
@@ -20,9 +19,8 @@ const CONFIRMATION_MAX: Duration = Duration::from_secs(10);
 pub struct Arguments {
     #[command(subcommand)]
     command: Command,
-    /// The configuration file.
-    #[arg(long, global = true, default_value = CONFIG)]
-    config: PathBuf,
+    #[command(flatten)]
+    location: Location,
 }
 
 #[derive(Debug, clap::Subcommand)]
@@ -38,7 +36,8 @@ enum Command {
 }
 
 /// Runs the command. The coordinator may be running.
-pub fn run(Arguments { command, config }: &Arguments) -> anyhow::Result<()> {
+pub fn run(Arguments { command, location }: &Arguments) -> anyhow::Result<()> {
+    let config = &location.config()?;
     let config = load(config)?;
     let lists = config.access_lists()?;
     ensure!(

@@ -16,9 +16,8 @@ const REASON: &str = "its content is not what its source gives";
 /// Arguments of `drill`.
 #[derive(Debug, Args)]
 pub struct Arguments {
-    /// The data directory of the running coordinator.
-    #[arg(long, global = true, default_value = ".")]
-    dir: PathBuf,
+    #[command(flatten)]
+    location: super::Location,
     /// The output format.
     #[arg(long, global = true, value_enum, default_value_t = Format::Human)]
     format: Format,
@@ -71,7 +70,7 @@ pub fn run(arguments: Arguments) -> anyhow::Result<()> {
         Step::Open { id } => Asked::Open { id },
         Step::List => Asked::List,
     };
-    let drills = ask(&Paths::new(&arguments.dir), &asked)?;
+    let drills = ask(&Paths::new(&arguments.location.data_dir()?), &asked)?;
     match arguments.format {
         Format::Json => println!("{}", serde_json::json!({ "schemaVersion": 1, "command": "drill", "drills": drills })),
         Format::Human => print!("{}", human(&drills)),

@@ -1,7 +1,6 @@
 //! The command `quorate-coordinator invitations`: lists invitations, and withdraws them.
 
 use std::io::{self, Write as _};
-use std::path::PathBuf;
 use std::time::SystemTime;
 
 use anyhow::{Context as _, bail, ensure};
@@ -9,7 +8,7 @@ use quorate_manual::say;
 use quorate_proto::Timestamp;
 
 use super::backup::{Change, with_access_list};
-use super::config_file::{CONFIG, load};
+use super::config_file::{Location, load};
 use crate::members::invitations::{Invited, Status};
 use crate::store::state::State;
 
@@ -18,9 +17,8 @@ use crate::store::state::State;
 pub struct Arguments {
     #[command(subcommand)]
     command: Command,
-    /// The configuration file.
-    #[arg(long, global = true, default_value = CONFIG)]
-    config: PathBuf,
+    #[command(flatten)]
+    location: Location,
 }
 
 #[derive(Debug, clap::Subcommand)]
@@ -36,7 +34,8 @@ enum Command {
 }
 
 /// Runs the command. The coordinator may be running.
-pub fn run(Arguments { command, config }: &Arguments) -> anyhow::Result<()> {
+pub fn run(Arguments { command, location }: &Arguments) -> anyhow::Result<()> {
+    let config = &location.config()?;
     let config = load(config)?;
     let state = config.state()?;
     let all = || Invited::all(&state).with_context(|| format!("reading `{}`", state.place("invitations").display()));

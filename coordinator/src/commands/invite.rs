@@ -11,7 +11,7 @@ use quorate_proto::invitation::{Invitation, Token, is_plain_name};
 use serde::Deserialize;
 
 use super::backup::{Change, with_access_list};
-use super::config_file::{CONFIG, load};
+use super::config_file::{Location, load};
 use crate::config::{Config, MeshSection};
 use crate::members::invitations::{Terms, keep};
 use crate::members::joining::host_name;
@@ -23,9 +23,8 @@ const DAY: Duration = Duration::from_hours(24);
 /// The options of `invite`.
 #[derive(Debug, clap::Args)]
 pub struct Arguments {
-    /// The configuration file.
-    #[arg(long, default_value = CONFIG)]
-    config: PathBuf,
+    #[command(flatten)]
+    location: Location,
     /// The operator's name in the policy. Default: the operator chooses it.
     #[arg(long)]
     name: Option<String>,
@@ -41,13 +40,13 @@ pub struct Arguments {
 impl Arguments {
     /// An invitation for anybody, to the coordinator of this configuration.
     pub(crate) fn usual(config: PathBuf) -> Self {
-        Self { config, name: None, days: DAYS, address: None }
+        Self { location: Location::of_config(config), name: None, days: DAYS, address: None }
     }
 }
 
 /// Makes an invitation and prints it. The coordinator may be running.
 pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
-    let path = &arguments.config;
+    let path = &arguments.location.config()?;
     let config = load(path)?;
     let invitation = with_access_list(&config, Change::Grants, || invite(&config, arguments))?;
     if host_name(&config).is_none() && config.mesh.as_ref().is_some_and(|mesh| !is_open(mesh, &Paths::new(&config.data_dir))) {

@@ -1,11 +1,10 @@
 //! The command `quorate-coordinator move`: moves a log between its data folder and a shared store.
 
 use std::os::unix::fs::MetadataExt as _;
-use std::path::PathBuf;
 
 use anyhow::{Context as _, ensure};
 
-use super::config_file::{CONFIG, load};
+use super::config_file::{Location, load};
 use crate::config::log_settings::LogSettings;
 use crate::store::shared::{Shared, moving};
 
@@ -15,9 +14,8 @@ pub struct Arguments {
     /// Where to move the transparency log.
     #[arg(long, value_enum)]
     to: Place,
-    /// The configuration file. It needs a `[shared]` section for a move in either direction.
-    #[arg(long, default_value = CONFIG)]
-    config: PathBuf,
+    #[command(flatten)]
+    location: Location,
 }
 
 #[derive(Clone, Copy, Debug, clap::ValueEnum)]
@@ -27,7 +25,8 @@ enum Place {
 }
 
 /// Moves the log. No coordinator may run on it.
-pub fn run(Arguments { to, config: path }: &Arguments) -> anyhow::Result<()> {
+pub fn run(Arguments { to, location }: &Arguments) -> anyhow::Result<()> {
+    let path = &location.config()?;
     let config = load(path)?;
     let section =
         config.shared.as_ref().with_context(|| format!("`{}` does not say where the shared store is: add `[shared]`", path.display()))?;

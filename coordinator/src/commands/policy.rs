@@ -6,7 +6,7 @@ use std::path::PathBuf;
 
 use anyhow::Context as _;
 
-use super::config_file::{CONFIG, load};
+use super::config_file::{Location, load};
 use crate::members::joining::{UNDATED_JOIN, has_undated_join};
 use crate::store::PolicyText;
 use crate::store::state::InForce;
@@ -17,13 +17,13 @@ pub struct Arguments {
     /// Replace the current policy with this file, instead of printing the current policy.
     #[arg(long, value_name = "FILE")]
     set: Option<PathBuf>,
-    /// The configuration file.
-    #[arg(long, default_value = CONFIG)]
-    config: PathBuf,
+    #[command(flatten)]
+    location: Location,
 }
 
 /// Prints or replaces the policy. The coordinator may be running.
-pub fn run(Arguments { set, config }: &Arguments) -> anyhow::Result<()> {
+pub fn run(Arguments { set, location }: &Arguments) -> anyhow::Result<()> {
+    let config = &location.config()?;
     let config = load(config)?;
     let in_force = InForce::new(&config.policy, config.state()?);
     let old = in_force.read().with_context(|| format!("reading the policy `{}`", in_force.place().display()))?;

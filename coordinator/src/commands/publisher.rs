@@ -1,7 +1,6 @@
 //! The command `quorate-coordinator publisher`: adds, lists and removes the publishers that the coordinator follows.
 
 use std::io::{self, Write as _};
-use std::path::PathBuf;
 
 use anyhow::{Context as _, ensure};
 use quorate_proto::OperatorId;
@@ -9,7 +8,7 @@ use quorate_proto::invitation::enrolment;
 use quorate_publishers::FolderUrl;
 use quorate_tally::Policy;
 
-use super::config_file::{CONFIG, load};
+use super::config_file::{Location, load};
 use crate::members::joining::has_undated_join;
 use crate::publishers::followed;
 use crate::store::PolicyText;
@@ -20,9 +19,8 @@ use crate::store::state::InForce;
 pub struct Arguments {
     #[command(subcommand)]
     command: Command,
-    /// The configuration file.
-    #[arg(long, global = true, default_value = CONFIG)]
-    config: PathBuf,
+    #[command(flatten)]
+    location: Location,
 }
 
 #[derive(Debug, clap::Subcommand)]
@@ -50,7 +48,8 @@ enum Command {
 }
 
 /// Adds, lists or removes publishers. The coordinator may be running.
-pub fn run(Arguments { command, config }: &Arguments) -> anyhow::Result<()> {
+pub fn run(Arguments { command, location }: &Arguments) -> anyhow::Result<()> {
+    let config = &location.config()?;
     let config = load(config)?;
     let state = config.state()?;
     let in_force = InForce::new(&config.policy, state.clone());

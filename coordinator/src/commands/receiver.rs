@@ -10,7 +10,7 @@ use serde::Deserialize as _;
 use serde::de::value::{Error as ValueError, StrDeserializer};
 
 use super::backup::{Change, with_access_list};
-use super::config_file::{CONFIG, load};
+use super::config_file::{Location, load};
 use crate::alerts::receivers::added::{self, Added, Target};
 use crate::alerts::receivers::{disabled, secret};
 use crate::config::{Config, Template, kept_key, sendmail};
@@ -25,9 +25,8 @@ const NOTICE_MAX: Duration = Duration::from_secs(10);
 pub struct Arguments {
     #[command(subcommand)]
     command: Command,
-    /// The configuration file.
-    #[arg(long, global = true, default_value = CONFIG)]
-    config: PathBuf,
+    #[command(flatten)]
+    location: Location,
 }
 
 #[derive(Debug, clap::Subcommand)]
@@ -80,7 +79,8 @@ struct Add {
 }
 
 /// Adds, lists or removes receivers. The coordinator may be running.
-pub fn run(Arguments { command, config }: &Arguments) -> anyhow::Result<()> {
+pub fn run(Arguments { command, location }: &Arguments) -> anyhow::Result<()> {
+    let config = &location.config()?;
     let config = load(config)?;
     let state = config.state()?;
     match command {

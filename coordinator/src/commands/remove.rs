@@ -1,11 +1,9 @@
 //! The command `quorate-coordinator remove`: takes an operator out of the policy file, and has the running coordinator read it again.
 
-use std::path::PathBuf;
-
 use anyhow::{Context as _, ensure};
 use quorate_tally::Policy;
 
-use super::config_file::{CONFIG, load};
+use super::config_file::{Location, load};
 use crate::store::state::InForce;
 
 /// The options of `remove`.
@@ -13,13 +11,13 @@ use crate::store::state::InForce;
 pub struct Arguments {
     /// The operator's name in the policy.
     name: String,
-    /// The configuration file.
-    #[arg(long, default_value = CONFIG)]
-    config: PathBuf,
+    #[command(flatten)]
+    location: Location,
 }
 
 /// Removes an operator. The coordinator may be running.
-pub fn run(Arguments { name, config }: &Arguments) -> anyhow::Result<()> {
+pub fn run(Arguments { name, location }: &Arguments) -> anyhow::Result<()> {
+    let config = &location.config()?;
     let config = load(config)?;
     let in_force = InForce::new(&config.policy, config.state()?);
     let path = in_force.place();

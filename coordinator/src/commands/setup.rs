@@ -15,13 +15,10 @@ use quorate_manual::say;
 use quorate_tally::policy::GateRules;
 use quorate_tlog::VerifierKey;
 
-use super::config_file::{CONFIG, is_there};
+use super::config_file::{CONFIG, DATA, is_there};
 use super::invite;
 use crate::config::{Config, make_log};
 use crate::store::files::{Paths, write_new};
-
-/// The data folder of the packaged service.
-const DATA: &str = "/var/lib/quorate-coordinator";
 
 const POLICY: &str = "\
 # More than half of the operators must agree. For another threshold, write its number.

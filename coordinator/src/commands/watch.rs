@@ -7,7 +7,6 @@ mod registries;
 mod saved;
 
 use std::io::Write as _;
-use std::path::PathBuf;
 
 use anyhow::{Context as _, ensure};
 use quorate_proto::network::{WATCHED_MAX, WatchList};
@@ -15,7 +14,7 @@ use quorate_proto::{PackageType, Purl, SecretKey};
 use quorate_report::text::count;
 
 use self::registries::{Editor, Service};
-use super::config_file::{CONFIG, load};
+use super::config_file::{Location, load};
 use crate::config::{Config, load_key};
 use crate::store::state::State;
 use crate::store::state::watch_list::Stored;
@@ -25,9 +24,8 @@ use crate::store::state::watch_list::Stored;
 pub struct Arguments {
     #[command(subcommand)]
     command: Command,
-    /// The configuration file.
-    #[arg(long, global = true, default_value = CONFIG)]
-    config: PathBuf,
+    #[command(flatten)]
+    location: Location,
     /// URL or host of a registry that serves only public packages. The registries that pip and npm use on this machine also count.
     #[arg(long, global = true, value_name = "URL")]
     mirror: Vec<String>,
@@ -86,7 +84,7 @@ enum Command {
 
 /// Runs the command. The coordinator may be running.
 pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
-    let config = load(&arguments.config)?;
+    let config = load(&arguments.location.config()?)?;
     let key = load_key(&config.log.key_file).context("loading the log's key")?;
     let state = config.state()?;
     // Another command may change the list meanwhile.

@@ -17,9 +17,8 @@ const NOTHING_REBUILT: u8 = 3;
 
 #[derive(clap::Args)]
 pub(crate) struct Args {
-    /// The node's data directory
-    #[arg(long)]
-    dir: PathBuf,
+    #[command(flatten)]
+    node: super::data_dir::DataDir,
     /// The node's key file [default: `node.key` in the data folder]
     #[arg(long, value_name = "FILE")]
     key: Option<PathBuf>,
@@ -32,8 +31,9 @@ pub(crate) struct Args {
 }
 
 pub(crate) fn run(args: &Args) -> anyhow::Result<ExitCode> {
-    let key = key::load(&args.key.clone().unwrap_or_else(|| args.dir.join("node.key"))).context("loading the node's key")?;
-    let entries = feed::read(&args.dir, key.node_id()).context("reading the feed")?;
+    let dir = args.node.path()?;
+    let key = key::load(&args.key.clone().unwrap_or_else(|| dir.join("node.key"))).context("loading the node's key")?;
+    let entries = feed::read(&dir, key.node_id()).context("reading the feed")?;
     let mut results = entries.iter().filter_map(|entry| match entry {
         EntryStatement::Result(result) => Some(result),
         EntryStatement::Commitment(_) | EntryStatement::Check(_) => None,

@@ -85,9 +85,8 @@ pub(crate) struct Renew {
     /// The operator's root key file [default: the one in `~/quorate-operator`]
     #[arg(long, value_name = "FILE")]
     root: Option<PathBuf>,
-    /// The node's configuration file [default: the one that `setup` wrote]
-    #[arg(long, value_name = "FILE")]
-    config: Option<PathBuf>,
+    #[command(flatten)]
+    node: super::data_dir::DataDir,
     /// Days of validity, at most 366; more than 30 give a series of certificates [default: 30]
     #[arg(long, conflicts_with = "check", value_parser = clap::value_parser!(u32).range(1..=PREPARED_DAYS_MAX))]
     days: Option<u32>,
@@ -159,7 +158,7 @@ fn view(operator: OperatorId, node: NodeId, not_after: Timestamp, path: &Path) -
 }
 
 fn renew(args: &Renew) -> anyhow::Result<ExitCode> {
-    let config = args.config.clone().map_or_else(Places::configured, Ok)?;
+    let config = args.node.config()?;
     let NodeConfig { certificate: path, key: key_file, .. } = Config::load(&config).context("loading the configuration")?.node;
     let held = expiry::certificate(&path)?;
     if args.check {

@@ -10,16 +10,15 @@ use quorate_node::farm::link::check_address;
 use quorate_node::farm::roster::Roster;
 use serde_json::json;
 
-use super::setup::places::Places;
+use super::data_dir::DataDir;
 use super::{Format, clean, print};
 
 #[derive(clap::Args)]
 pub(crate) struct Args {
     #[command(subcommand)]
     command: Command,
-    /// The node's configuration file [default: the one that `setup` made]
-    #[arg(long, value_name = "FILE", global = true)]
-    config: Option<PathBuf>,
+    #[command(flatten)]
+    node: DataDir,
 }
 
 #[derive(clap::Subcommand)]
@@ -46,8 +45,7 @@ enum Command {
 }
 
 pub(crate) fn run(args: Args) -> anyhow::Result<ExitCode> {
-    let path = args.config.or_else(|| Places::configured().ok());
-    let path = path.context("`setup` has made no node that this user can read: pass --config FILE, or use sudo")?;
+    let path = args.node.config()?;
     let config = Config::load(&path).context("loading the configuration")?;
     let roster = Roster::of(&config.data_dir);
     match args.command {
