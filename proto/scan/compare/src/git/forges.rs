@@ -242,7 +242,10 @@ fn enterprise_host(value: impl Fn(&str) -> Option<String>) -> Option<ForgeHost> 
 /// Returns how a user passes a token for `origin`, or `None` if no token would be sent there.
 pub(super) fn token_advice(origin: &str) -> Option<String> {
     if origin == GITHUB {
-        return Some("set `GH_TOKEN=$(gh auth token)` after `gh auth login`, or `GITHUB_TOKEN` in a workflow".to_owned());
+        return Some(format!(
+            "create one without any permission at {GITHUB}/settings/personal-access-tokens/new and set `GH_TOKEN`, \
+             run `gh auth login`, or set `GITHUB_TOKEN` in a workflow"
+        ));
     }
     let host = origin.strip_prefix("https://")?;
     let variable = VARIABLES.into_iter().find(|(_, usual, _)| *usual == host);

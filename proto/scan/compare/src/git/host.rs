@@ -35,6 +35,9 @@ const THROTTLED_FOR: Duration = Duration::from_hours(1);
 ///
 /// Git has no setting for a connection timeout, and waits for minutes if a firewall drops its packets.
 const FIRST_ANSWER_MAX: Duration = Duration::from_secs(15);
+/// How often a scan repeats an anonymous request that the host answers with 401, and how long it waits in between.
+const ANONYMOUS_RETRIES: usize = 8;
+const ANONYMOUS_PAUSE: Duration = Duration::from_millis(100);
 /// The HTTP statuses with which a git host says that a repository is private or does not exist.
 pub(super) const DENIALS: [u16; 3] = [401, 404, 410];
 
@@ -57,6 +60,8 @@ pub(super) struct Host {
     pub(super) origin: String,
     repository: String,
     cache_dir: PathBuf,
+    /// Whether the URL has credentials, with which git answers a 401 itself.
+    has_password: bool,
     pub(super) is_interactive: bool,
 }
 
@@ -158,6 +163,7 @@ impl Host {
             origin: url.origin().ascii_serialization(),
             repository: url.path().to_owned(),
             cache_dir: cache.derived(""),
+            has_password: !url.username().is_empty() || url.password().is_some(),
             is_interactive: interactive::is_enabled(),
         })
     }
@@ -172,7 +178,7 @@ impl Host {
         let (limiter, url) = (self.limiter(login), self.url());
         let once = || async {
             tokio::select! {
-                done = attempt(login, Box::pin(command())) => done,
+                done = self.attempt_patiently(login, &command) => done,
                 error = Box::pin(self.silence(&limiter)), if self.is_interactive => {
                     Err(Failure { login: login.cloned(), is_silent: true, ..Failure::from(error) })
                 }
@@ -196,6 +202,23 @@ impl Host {
             }
         };
         Err(GitError::Forge { command: "fetch".to_owned(), message }.into())
+    }
+
+    /// Runs a git command, and repeats it while the host answers an anonymous request of an interactive command with 401.
+    ///
+    /// GitHub refuses a share of such requests at random. One success shows that the repository is public, so that the token may be sent.
+    async fn attempt_patiently<T, F>(&self, login: Option<&Login>, command: impl Fn() -> F) -> Result<T, Failure>
+    where
+        F: Future<Output = Result<T, GitError>>,
+    {
+        let is_anonymous = login.is_none() && !self.has_password;
+        for _ in (0..ANONYMOUS_RETRIES).filter(|_| is_anonymous && self.is_interactive) {
+            match attempt(login, Box::pin(command())).await {
+                Err(Failure { status: Some(401), retry_after: None, .. }) => tokio::time::sleep(ANONYMOUS_PAUSE).await,
+                done => return done,
+            }
+        }
+        attempt(login, Box::pin(command())).await
     }
 
     /// Explains why a refused request was anonymous, if the user has a token for the host.

@@ -91,9 +91,9 @@ mod tests {
         let untrusted = "fatal: unable to access 'https://github.com/o/n/': server certificate verification failed";
         let silent = "fatal: unable to access 'https://github.com/o/n/': Connection timed out";
         for (status, has_token, message, cause, words) in [
-            (Some(429), false, "", Cause::RateLimit(None), "GH_TOKEN=$(gh auth token)"),
+            (Some(429), false, "", Cause::RateLimit(None), "set `GH_TOKEN`"),
             (Some(429), true, "", Cause::RateLimit(None), "limits requests with your token (HTTP 429). Try again later."),
-            (Some(401), false, "", Cause::Blocked, "GH_TOKEN=$(gh auth token)"),
+            (Some(401), false, "", Cause::Blocked, "set `GH_TOKEN`"),
             (Some(401), true, "", Cause::Blocked, "has expired"),
             (Some(403), true, "", Cause::Denied, "HTTP 403"),
             (Some(404), false, "", Cause::Blocked, "\"not found\" (HTTP 404). If this host is a mirror, check its URL"),
