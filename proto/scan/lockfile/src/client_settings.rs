@@ -1,8 +1,6 @@
-//! Finds the settings of package clients that choose sources, patches or hooks.
+//! Finds the changed settings of package clients. Each of them needs a review, unless it is known to be harmless.
 //!
-//! A scan cannot follow such a setting, so a change to one needs a review.
-//!
-//! Settings that allow install scripts do not count, because a scan checks every package as if its scripts ran. A report names the changed
+//! Settings that allow install scripts are harmless, because a scan checks every package as if its scripts ran. A report names the changed
 //! keys and never their values, because a value may be a secret.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -65,111 +63,52 @@ const USUAL_BUILD_REQUIREMENTS: [&str; 18] = [
 
 const BUN_VARIABLES: [&str; 4] = ["BUN_CONFIG_REGISTRY", "BUN_INSTALL_CACHE_DIR", "NPM_CONFIG_REGISTRY", "npm_config_registry"];
 
-/// The keys that count in one client's settings. Both lists are in lower case, and have only letters.
-struct Keys {
-    containing: &'static [&'static str],
-    exactly: &'static [&'static str],
-}
+/// The keys of one client's settings that choose no package and run no hook, or that the scan compares with the lock file.
+///
+/// They are separated by spaces, and are written in lower case with only their letters. A final `*` stands for any ending.
+struct Harmless(&'static str);
 
-const NPM: Keys = Keys {
-    containing: &[
-        "cachedir",
-        "cachefolder",
-        "cafile",
-        "checksum",
-        "configdependencies",
-        "globalconfig",
-        "host",
-        "injectenvironment",
-        "integrity",
-        "lockfile",
-        "mirror",
-        "networksettings",
-        "nodegyp",
-        "nodeoptions",
-        "onload",
-        "packagelock",
-        "plugins",
-        "pnpmfile",
-        "preload",
-        "proxy",
-        "registr",
-        "scopes",
-        "scriptshell",
-        "site",
-        "storedir",
-        "strictssl",
-        "unsafehttp",
-        "url",
-        "userconfig",
-        "yarnpath",
-    ],
-    exactly: &["ca", "cache", "git", "security", "shrinkwrap"],
-};
-const CARGO: Keys = Keys {
-    containing: &["registr", "wrapper"],
-    exactly: &["cainfo", "credentialalias", "include", "patch", "paths", "proxy", "rustc", "source"],
-};
-const PYTHON: Keys = Keys {
-    containing: &[
-        "excludenewer",
-        "extrabuild",
-        "findlinks",
-        "host",
-        "index",
-        "mirror",
-        "nobinary",
-        "proxy",
-        "requiresplugins",
-        "upgrade",
-        "verify",
-    ],
-    exactly: &["cachedir", "cert", "forkstrategy", "nosources", "prerelease", "pypi", "repositories", "resolution", "source"],
-};
-
-/// The settings of uv that choose no package, or that the scan compares with the lock file. Any other one counts, because uv resolves
-/// again by itself after most changes to its settings.
-const UNDERSTOOD_OF_UV: &[&str] = &[
-    "add-bounds",
-    "build-backend",
-    "cache-keys",
-    "check-url",
-    "compile-bytecode",
-    "concurrent-builds",
-    "concurrent-downloads",
-    "concurrent-installs",
-    "constraint-dependencies",
-    "default-groups",
-    "dependency-groups",
-    "dev-dependencies",
-    "environments",
-    "link-mode",
-    "native-tls",
-    "no-build",
-    "no-build-package",
-    "no-cache",
-    "offline",
-    "override-dependencies",
-    "package",
-    "pip",
-    "publish-url",
-    "python-downloads",
-    "python-preference",
-    "reinstall",
-    "reinstall-package",
-    "required-version",
-    "sources",
-    "trusted-publishing",
-    "workspace",
-];
+const NPM: Harmless = Harmless(
+    "access allowbuilds allowscripts alwaysauth audit* auth authtoken auto autoinstallpeers catalog* cleanupunusedcatalogs color \
+     compressionlevel dedupe* defaultsemverrangeprefix email enablecolors enableglobalcache enableimmutableinstalls enableinlinebuilds \
+     enableprepostscripts enableprogressbars enablescripts enabletelemetry engines* exact fetchretr* fetchtimeout fund gittagversion hoist* \
+     httptimeout ignoredbuiltdependencies ignoreengines ignorescripts ignoreworkspacerootcheck init* install legacypeerdeps \
+     linkworkspacepackages lockfileversion logfilters loglevel message minimumreleaseage* minreleaseage networktimeout \
+     neverbuiltdependencies nmhoistinglimits nmmode nodelinker npmalwaysauth npmauth* npmminimalagegate npmpublish* onlybuiltdependencies \
+     overrides packageextensions packages patcheddependencies peerdependencyrules pnpmode preferoffline preferworkspacepackages progress \
+     provenance publichoistpattern save* shamefullyhoist shellemulator signgit* strictdepbuilds strictpeer* tagversionprefix telemetry test \
+     trustpolicy* updatenotifier verifydepsbeforerun versiongit* versiontagprefix",
+);
+const CARGO: Harmless = Harmless(
+    "alias build cargonew checkrevoke doc env futureincompatreport http incremental jobs multiplexing net profile rustdocflags rustflags \
+     target targetdir term timeout",
+);
+const PYTHON: Harmless = Harmless(
+    "authors build classifiers dependencies description devdependencies devpackages disablepipversioncheck distribution documentation \
+     exclude extras generatehashes group homepage include installer keywords license maintainers maxworkers name nocachedir packagemode \
+     packages parallel plugins progressbar readme repository requirehashes requires requirespoetry requirevirtualenv retries scripts \
+     timeout universal urls version virtualenvs",
+);
+/// In uv's settings, any other key counts, because uv resolves again by itself after most changes to them.
+const UV: Harmless = Harmless(
+    "addbounds buildbackend cachekeys checkurl compilebytecode concurrent* constraintdependencies defaultgroups dependencygroups \
+     devdependencies environments linkmode nativetls nobuild nobuildpackage nocache offline overridedependencies package pip publishurl \
+     pythondownloads pythonpreference reinstall* requiredversion sources trustedpublishing workspace",
+);
+/// The keys of an entry in uv's `sources`.
+const UV_SOURCE: Harmless = Harmless("branch editable extra git group marker package path rev subdirectory tag url workspace");
+/// The keys at the top of `uv.lock`. uv discards all pins if the `options` differ from the project's settings.
+const UV_LOCK: Harmless =
+    Harmless("conflicts manifest options package requiredmarkers requirespython resolutionmarkers revision supportedmarkers version");
 
 enum Syntax {
     /// Each line has a key and a value.
-    Lines(&'static Keys),
-    Yaml(&'static Keys),
+    Lines(&'static Harmless),
+    Yaml(&'static Harmless),
     /// The keys count in the tables at these JSON pointers.
-    Toml(&'static Keys, &'static [&'static str]),
+    Toml(&'static Harmless, &'static [&'static str]),
     UvToml,
+    UvLock,
     /// A `.env` file, from which Bun takes its registry.
     Environment,
     /// The client runs the file, or the scan knows none of its keys.
@@ -215,6 +154,7 @@ impl Syntax {
             "bunfig.toml" => Self::Toml(&NPM, &["", "/install"]),
             "config" | "config.toml" if is_in(".cargo") => Self::Toml(&CARGO, &["", "/build", "/http"]),
             "uv.toml" => Self::UvToml,
+            name if name == "uv.lock" || name.ends_with(".py.lock") => Self::UvLock,
             "pdm.toml" | "poetry.toml" | "pipfile" => Self::Toml(&PYTHON, &["", "/installer"]),
             "pyproject.toml" => Self::Toml(&PYTHON, &["/tool/uv/pip", "/tool/poetry", "/tool/pdm"]),
             "pip.conf" | "pip.ini" => Self::Lines(&PYTHON),
@@ -247,6 +187,8 @@ impl Syntax {
                 let document = from_toml(&text).ok()?;
                 Some(settings_of_uv(&document, "").chain(PYTHON.in_tables(&document, &["/pip"])).collect())
             }
+            // A lock file that cannot be parsed is reported when its packages are read.
+            Self::UvLock => Some(settings_in_lock_of_uv(&from_toml(&text).unwrap_or_default())),
             // Any other line can change the value, through a variable or through quotes.
             Self::Environment => {
                 Some(BUN_VARIABLES.iter().filter(|name| text.contains(**name)).map(|name| ((*name).to_owned(), text.clone())).collect())
@@ -256,21 +198,22 @@ impl Syntax {
     }
 }
 
-impl Keys {
-    fn has(&self, key: &str) -> bool {
+impl Harmless {
+    /// Returns whether a change to `key` needs a review.
+    fn lacks(&self, key: &str) -> bool {
         let letters: String = key.chars().filter(char::is_ascii_alphabetic).map(|letter| letter.to_ascii_lowercase()).collect();
-        // A variable or an escape can spell any key.
-        let is_listed =
-            key.contains(['$', '\\']) || self.exactly.contains(&&*letters) || self.containing.iter().any(|part| letters.contains(part));
+        let is_match = |known: &str| known.strip_suffix('*').map_or(known == letters, |start| letters.starts_with(start));
+        // A variable or an escape can spell any key, and a scope may have any name.
+        let is_listed = !key.contains(['$', '\\', '@', ':']) && self.0.split(' ').any(is_match);
         // npm's credentials begin with the registry's address.
-        let is_credential = key.trim_start_matches('"').starts_with("//");
-        is_listed && !is_credential && !letters.starts_with("npmpublish") && letters != "lockfileversion"
+        !is_listed && !key.trim_start_matches('"').starts_with("//")
     }
 
     fn in_tables(&self, document: &Value, tables: &[&str]) -> BTreeMap<String, String> {
         let mut settings = BTreeMap::new();
         for table in tables {
-            for (key, value) in document.pointer(table).and_then(Value::as_object).into_iter().flatten().filter(|(key, _)| self.has(key)) {
+            for (key, value) in document.pointer(table).and_then(Value::as_object).into_iter().flatten().filter(|(key, _)| self.lacks(key))
+            {
                 let path: Vec<_> = table.split('/').skip(1).chain([key.as_str()]).collect();
                 settings.insert(path.join("."), value.to_string());
             }
@@ -289,7 +232,7 @@ impl Keys {
                 continue;
             }
             let key = line.trim_start().split(|c: char| c == '=' || c.is_whitespace()).next().unwrap_or_default();
-            continued = Some(key).filter(|key| self.has(key)).or(continued.filter(|_| line.starts_with(char::is_whitespace)));
+            continued = Some(key).filter(|key| self.lacks(key)).or(continued.filter(|_| line.starts_with(char::is_whitespace)));
             if let Some(key) = continued {
                 let value = settings.entry(key.to_owned()).or_default();
                 value.extend([section].into_iter().chain(line.split_whitespace()).chain(["\n"]));
@@ -299,9 +242,22 @@ impl Keys {
     }
 }
 
-fn settings_of_uv(table: &Value, prefix: &str) -> impl Iterator<Item = (String, String)> {
-    let counted = members(table).filter(|(key, _)| !UNDERSTOOD_OF_UV.contains(&key.as_str()));
-    counted.map(move |(key, value)| (format!("{prefix}{key}"), value.to_string()))
+/// Returns uv's unknown settings, and the parts of the known ones that have a form which the scan does not compare.
+fn settings_of_uv<'a>(table: &'a Value, prefix: &'a str) -> impl Iterator<Item = (String, String)> + 'a {
+    let items = |value: &'a Value| value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice);
+    let has_tables = move |key: &str, list| key.ends_with("-dependencies") && items(list).iter().any(Value::is_object);
+    let unknown = members(table).filter(move |(key, value)| UV.lacks(key) || has_tables(key, value));
+    let is_unknown_source = move |how| items(how).iter().flat_map(members).any(|(key, _)| UV_SOURCE.lacks(key));
+    let sources =
+        members(&table["sources"]).filter(move |(_, how)| is_unknown_source(how)).map(|(name, how)| (format!("sources.{name}"), how));
+    unknown.map(|(key, value)| (key.clone(), value)).chain(sources).map(move |(key, value)| (format!("{prefix}{key}"), value.to_string()))
+}
+
+fn settings_in_lock_of_uv(lock: &Value) -> BTreeMap<String, String> {
+    // For a cooldown, uv records the span together with a time that changes at every update.
+    let has_span = lock["options"]["exclude-newer-span"].is_string();
+    let options = members(&lock["options"]).filter(|(key, _)| !(has_span && *key == "exclude-newer"));
+    options.map(|(key, value)| (format!("options.{key}"), value.to_string())).chain(UV_LOCK.in_tables(lock, &[""])).collect()
 }
 
 /// Returns a setting for each build requirement that is unusual or has an address. Its versions do not count, because none is pinned.

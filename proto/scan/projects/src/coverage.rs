@@ -112,9 +112,13 @@ impl<'a> Coverage<'a> {
         };
         let kind = manifest.kind();
         let locks = self.locks_for(path, nearest);
-        let members = self.installed_with(path).into_iter().filter(|member| member.starts_with(nearest));
-        let members: Vec<_> = members.map(|member| (member, &self.manifests[member])).collect();
-        let linked = if self.is_root(path) { self.linked(nearest, &members, &locks) } else { Linked::default() };
+        let members = self.members_of(path, nearest);
+        let linked = self.linked(path, self.open, &mut BTreeSet::new());
+        let roots_of = |lock: &Lock<'_>| {
+            let beside = self.manifests.iter().filter(|(root, _)| root.parent() == Some(project_of(&lock.file.path)));
+            beside.filter(|(root, _)| **root == path || !(is_script(root) || is_script(path))).map(|(_, root)| root).collect()
+        };
+        let roots: Vec<Vec<&Manifest>> = locks.iter().copied().map(roots_of).collect();
         let of_members = members.iter().map(|(member, its)| (*member, *its, self.declared_in(member)));
 
         // pip takes only the packages of the directories that its file names.
@@ -128,12 +132,9 @@ impl<'a> Coverage<'a> {
         {
             declared.retain(|declared| !(is_of_pip(path) && own.has_python_package(&declared.name)));
             missing.switches.extend((kind == PackageType::Pypi).then(|| (member.to_owned(), its.switches(&is_downloaded))));
-            let place_in = |lock: &Lock<'_>| {
-                let beside = self.manifests.iter().filter(|(root, _)| root.parent() == Some(project_of(&lock.file.path)));
-                let beside = beside.filter(|(root, _)| **root == path || !(is_script(root) || is_script(path)));
-                Some(Place { member: lock.member(member)?, manifest: its, roots: beside.map(|(_, root)| root).collect(), own: &own })
-            };
-            let places: Vec<_> = locks.iter().filter_map(|lock| Some((self.contents(lock), place_in(lock)?))).collect();
+            let place_in = |lock: &Lock<'_>, roots| Some(Place { member: lock.member(member)?, manifest: its, roots, own: &own });
+            let places = locks.iter().zip(&roots).filter_map(|(lock, roots)| Some((self.contents(lock), place_in(lock, roots.clone())?)));
+            let places: Vec<_> = places.collect();
             let is_covered = |declared: &Declared| places.iter().any(|(locked, place)| locked.covers(declared, place));
             missing
                 .requirements
@@ -171,15 +172,24 @@ impl<'a> Coverage<'a> {
         locks
     }
 
-    /// Returns what a client reads besides the declarations of a project's `members`.
-    fn linked(&self, project: &Path, members: &[(&Path, &Manifest)], locks: &[&Lock<'_>]) -> Linked {
+    /// Returns the manifests in the directory `nearest` that are installed with the one at `path`.
+    fn members_of(&self, path: &'a Path, nearest: &Path) -> Vec<(&'a Path, &Manifest)> {
+        let members = self.installed_with(path).into_iter().filter(|member| member.starts_with(nearest));
+        members.map(|member| (member, &self.manifests[member])).collect()
+    }
+
+    /// Returns what a client reads besides the declarations of the project at `path`, apart from the manifests that were `seen` already.
+    pub(crate) fn linked(&self, path: &Path, open: Opener<'_>, seen: &mut BTreeSet<PathBuf>) -> Linked {
+        let found = self.manifests.get_key_value(path).zip(self.project_of(path)).filter(|_| self.is_root(path));
+        let Some(((&path, _), project)) = found else { return Linked::default() };
+        let (members, locks) = (self.members_of(path, project), self.locks_for(path, project));
         let has_lock = |name: &str| locks.iter().any(|lock| lock.file.path.ends_with(name));
         // npm only links a directory outside of the project, and Poetry installs nothing but its lock file.
         if locks.iter().all(|lock| is_of_npm(&lock.file.path)) || (has_lock("poetry.lock") && !has_lock("uv.lock")) {
             return Linked::default();
         }
-        let open = |path: &Path| (self.open)(locks[0].file, path);
-        let mut linked = Linked::of(project, members, &open);
+        let open = |path: &Path| open(locks[0].file, path);
+        let mut linked = Linked::of(project, &members, &open, seen);
         for (path, manifest) in members.iter().filter(|(_, manifest)| manifest.has_dynamic_requirements()) {
             linked.add_unknown_requirements(path, Some(manifest), &open);
         }

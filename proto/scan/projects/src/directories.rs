@@ -26,15 +26,20 @@ pub(crate) fn is_absent(content: &io::Result<Vec<u8>>) -> bool {
 ///
 /// The result still begins with `project`, because an earlier revision is read relative to the searched directory.
 pub(crate) fn beside(project: &Path, path: &Path, directory: &str) -> PathBuf {
+    project.join(without_dots(&path.strip_prefix(project).unwrap_or(path).with_file_name("").join(directory.replace('\\', "/"))))
+}
+
+/// Removes `.` from a path, and each `..` together with the directory before it.
+pub(crate) fn without_dots(path: &Path) -> PathBuf {
     let mut inner = PathBuf::new();
-    for part in path.strip_prefix(project).unwrap_or(path).with_file_name("").join(directory.replace('\\', "/")).components() {
+    for part in path.components() {
         match part {
             Component::CurDir => {}
             Component::ParentDir if inner.file_name().is_some() => _ = inner.pop(),
             _ => inner.push(part),
         }
     }
-    project.join(inner)
+    inner
 }
 
 /// Returns those of the `others` whose directories match the `patterns` of a manifest.

@@ -10,7 +10,7 @@ use quorate_lockfile::decode;
 use quorate_lockfile::project::Open;
 use quorate_proto::PackageType;
 
-use crate::directories::{MANIFESTS_MAX, beside, is_absent};
+use crate::directories::{MANIFESTS_MAX, beside, is_absent, without_dots};
 use crate::manifest::read_manifest;
 
 /// The files in which a project's local dependencies declare their requirements.
@@ -28,12 +28,15 @@ pub(crate) struct Linked {
 
 impl Linked {
     /// Follows the local dependencies in the `own` manifests of `project`.
-    pub(crate) fn of(project: &Path, own: &[(&Path, &Manifest)], open: Open<'_>) -> Self {
-        let mut seen: BTreeSet<_> = own.iter().map(|(path, _)| path.to_path_buf()).collect();
+    ///
+    /// `seen` has the absolute paths of the manifests that are left out because other projects have led to them, and gains the new ones.
+    pub(crate) fn of(project: &Path, own: &[(&Path, &Manifest)], open: Open<'_>, seen: &mut BTreeSet<PathBuf>) -> Self {
+        let real = Path::new(".").join(project).canonicalize().unwrap_or_else(|_| project.to_owned());
+        let is_own = |path: &Path| own.iter().any(|(other, _)| *other == path);
         let mut left: Vec<_> = own.iter().flat_map(|(path, manifest)| next(project, path, manifest)).collect();
         let mut linked = Self::default();
         while let Some(path) = left.pop() {
-            if !seen.insert(path.clone()) {
+            if is_own(&path) || !seen.insert(without_dots(&real.join(path.strip_prefix(project).unwrap_or(&path)))) {
                 continue;
             }
             let manifest = read_manifest(&path, open).map(|manifest| manifest.as_dependency());

@@ -2,6 +2,8 @@
 
 use std::path::Path;
 
+use quorate_lockfile::client_settings::is_settings_file;
+
 /// The package managers whose manifests need a lock file in their folder or above it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Family {
@@ -63,6 +65,11 @@ const FOREIGN: [&str; 38] = [
     "conda-lock.yaml",
 ];
 
+/// The names of package clients and their manifests.
+const CLIENTS: [&str; 11] = ["bun", "cargo", "npm", "package", "pdm", "pip", "pnpm", "poetry", "pyproject", "uv", "yarn"];
+/// The extensions of a project's own code, which reviewers read in the diff.
+const CODE: [&str; 6] = ["go", "js", "py", "rs", "sh", "ts"];
+
 /// The kind of the file at this path. `None` if it is not a dependency file.
 pub(crate) fn kind(path: &Path) -> Option<Kind> {
     let name = path.file_name()?.to_string_lossy().to_ascii_lowercase();
@@ -93,6 +100,25 @@ pub(crate) fn kind(path: &Path) -> Option<Kind> {
 /// Returns whether only its content can show if a file is a lock file. uv locks a script `NAME` in `NAME.lock`.
 pub(crate) fn is_unknown_lock(path: &Path) -> bool {
     path.extension().is_some_and(|extension| extension == "lock") && kind(path).is_none()
+}
+
+/// Returns whether a file of no known kind is named like a lock file, or like a package client or its manifest.
+///
+/// New clients and new features bring such files, as in `aube-lock.yaml`, `.npm-extension.mjs` and `package.yaml`.
+pub(crate) fn is_look_alike(path: &Path) -> bool {
+    let name = path.file_name().unwrap_or_default().to_string_lossy().to_ascii_lowercase();
+    let words: Vec<_> = name.split(|c: char| !c.is_ascii_alphanumeric()).filter(|word| !word.is_empty()).collect();
+    let Some((&first, &last)) = words.first().zip(words.last()) else { return false };
+    let is_lock = words.iter().any(|word| ["lock", "lockb", "lockfile", "shrinkwrap"].contains(word)) && !CODE.contains(&last);
+    let is_of_client =
+        if name.starts_with('.') { names_client(first) } else { CLIENTS.contains(&first) && words.len() > 1 && !CODE.contains(&last) };
+    (is_lock || is_of_client) && last != "md" && kind(path).is_none() && !is_settings_file(path)
+}
+
+/// Returns whether the first word of a hidden file's name is that of a package client, as in `.npmfile` but not in `.npmignore`.
+fn names_client(word: &str) -> bool {
+    let has_start = ["npm", "pnpm", "yarn"].iter().any(|client| word.starts_with(client));
+    (has_start || CLIENTS.contains(&word.trim_end_matches("rc"))) && !word.ends_with("ignore")
 }
 
 /// Returns whether the file at `path` is a lock file that clients complete if it lacks a package.

@@ -1,10 +1,10 @@
 //! Finds the JavaScript and Python lock files that a change leaves outdated, because they lack something that a manifest newly requires.
 
-use std::cell::LazyCell;
+use std::cell::{Cell, LazyCell};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
-use quorate_lockfile::declared::Subject;
+use quorate_lockfile::declared::{Manifest, Subject};
 use quorate_lockfile::project::{Item, shown};
 use serde_json::json;
 
@@ -48,8 +48,12 @@ pub(crate) struct Outdated {
 pub(crate) fn compare(states: States<'_>, coverage: &Coverage<'_>, changed: &BTreeSet<&Path>) -> Outdated {
     let open_then = |_: &File, path: &Path| states.folder.open(path);
     let earlier = LazyCell::new(|| Coverage::of(states.then, &open_then));
+    let files: Vec<_> = states.now.compared.iter().chain(Coverage::files_of_pip(states.now)).collect();
+    if let Some(followed) = changed.is_empty().then(|| unchanged_dependencies(states, coverage, &files)).flatten() {
+        return Outdated { followed, ..Outdated::default() };
+    }
     let mut outdated = Outdated::default();
-    for file @ File { path, .. } in states.now.compared.iter().chain(Coverage::files_of_pip(states.now)) {
+    for file @ File { path, .. } in files {
         let Some(project) = coverage.project_of(path) else { continue };
         // A manifest that the lock file does not cover, such as an example's, counts only if another manifest installs it.
         if !coverage.is_root(path) && states.now.files.iter().any(|file| file.path == *path) {
@@ -69,6 +73,28 @@ pub(crate) fn compare(states: States<'_>, coverage: &Coverage<'_>, changed: &BTr
     let lacking = std::mem::take(&mut outdated.lacking);
     outdated.items.extend(lacking.into_iter().map(|((_, cause), lacking)| lacking.into_item(cause)));
     outdated
+}
+
+/// Returns the manifests of all local dependencies, unless one of them has changed or a build computes its requirements.
+///
+/// Many projects of a repository can share a library, so this reads each manifest once instead of following each project on its own.
+fn unchanged_dependencies(states: States<'_>, coverage: &Coverage<'_>, files: &[&File]) -> Option<Vec<File>> {
+    let is_same = Cell::new(true);
+    let open = |file: &File, path: &Path| {
+        let content = file.open(path);
+        is_same.set(is_same.get() && states.folder.has_same(path, &content));
+        content
+    };
+    let (mut seen, mut followed) = (BTreeSet::new(), Vec::new());
+    for file in files {
+        let linked = coverage.linked(&file.path, &open, &mut seen);
+        let reads_other_files = coverage.manifest(&file.path).is_some_and(Manifest::has_dynamic_requirements);
+        if !is_same.get() || reads_other_files || linked.is_incomplete || !linked.computed.is_empty() {
+            return None;
+        }
+        followed.extend(linked.manifests.keys().map(|other| file.at(other)));
+    }
+    Some(followed)
 }
 
 impl Outdated {

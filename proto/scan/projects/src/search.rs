@@ -15,7 +15,7 @@ use crate::boundary::Boundary;
 use crate::exclusion::{Exclusion, matcher};
 use crate::ignored::IgnoreFiles;
 use crate::locks::{Locks, script_of};
-use crate::names::{Kind, is_no_project, is_searched_lock, is_unknown_lock, kind};
+use crate::names::{Kind, is_look_alike, is_no_project, is_searched_lock, is_unknown_lock, kind};
 use crate::read::is_missing;
 use crate::sparse::{LeftOut, Sparse};
 use crate::tracked::Tracked;
@@ -34,7 +34,11 @@ const MAYBE_TRACKED: &str =
 #[derive(Debug, thiserror::Error)]
 pub enum SearchError {
     /// A folder has no file with a known name.
-    #[error("{} has no lock file: name one", if .0 == Path::new(".") { "this folder".to_owned() } else { format!("`{}`", .0.display()) })]
+    #[error(
+        "`{}` has no lock file, such as package-lock.json, pnpm-lock.yaml, yarn.lock, uv.lock, poetry.lock, requirements.txt, Cargo.lock, \
+         go.sum or gradle.lockfile: run the command in your project, or name a lock file or an SBOM",
+        std::path::absolute(.0).as_deref().unwrap_or(.0).display()
+    )]
     NoFile(PathBuf),
     /// A pattern is not valid.
     #[error("a pattern of --exclude, or of `exclude` in quorate.toml, is not valid")]
@@ -64,6 +68,8 @@ pub(crate) struct Found {
     pub(crate) files: Vec<File>,
     /// The files in which a change can decide what is installed without adding a package: manifests, settings and some lock files.
     pub(crate) compared: Vec<File>,
+    /// The files beside a manifest that the scan does not read, although their names suggest that a client does.
+    pub(crate) look_alikes: Vec<File>,
     /// The manifests that the project's settings exclude. Another manifest can still make them a part of its installation.
     pub(crate) excluded_manifests: Vec<File>,
     /// The dependency files that the project's settings exclude, and those of vendored packages.
@@ -185,7 +191,12 @@ impl Root {
         let sparse = Sparse(Arc::new(absent.files));
         let mut all = self.files_among(&found, &|path| sparse.or_from_git(path, self.boundary.open(path)));
         all.files.extend(maybe_tracked.map(|path| File::new(path, Origin::Unreadable(MAYBE_TRACKED), self.boundary.clone())));
-        all.files.iter_mut().chain(&mut all.compared).chain(&mut all.excluded_manifests).for_each(|file| file.sparse = sparse.clone());
+        all.files
+            .iter_mut()
+            .chain(&mut all.compared)
+            .chain(&mut all.excluded_manifests)
+            .chain(&mut all.look_alikes)
+            .for_each(|file| file.sparse = sparse.clone());
         Found { absent_submodules: absent.submodules, sparse, ..all }
     }
 
@@ -205,9 +216,14 @@ impl Root {
             |path: &&PathBuf| is_settings_file(path) || is_searched_lock(path) || matches!(kind(path), Some(Kind::Manifest(_)));
         let compared = found.iter().filter(is_compared).cloned().chain(files.iter().filter_map(|file| script_of(&file.path)));
         let compared = compared.filter(|_| self.is_for_changes).map(|path| self.file_at(path));
-        let (mut excluded_manifests, compared): (Vec<_>, _) = compared.partition(is_excluded);
+        let (mut excluded_manifests, compared): (Vec<_>, Vec<_>) = compared.partition(is_excluded);
         excluded_manifests.retain(|file| matches!(kind(&file.path), Some(Kind::Manifest(_))));
-        Found { files, compared, excluded_manifests, excluded, ..Found::default() }
+        let manifests = compared.iter().filter(|file| matches!(kind(&file.path), Some(Kind::Manifest(_))));
+        let projects: BTreeSet<_> = manifests.map(|file| file.path.parent()).collect();
+        let is_unread =
+            |path: &&PathBuf| is_look_alike(path) && projects.contains(&path.parent()) && files.iter().all(|file| file.path != **path);
+        let look_alikes = found.iter().filter(is_unread).map(|path| self.file_at(path.clone())).filter(|file| !is_excluded(file)).collect();
+        Found { files, compared, look_alikes, excluded_manifests, excluded, ..Found::default() }
     }
 
     /// Returns a file of this root's project that the user did not name.
@@ -255,7 +271,11 @@ impl Root {
     pub(crate) fn wants(&self, path: &Path) -> bool {
         let kind = kind(path);
         if self.excluded.is_none()
-            || (kind.is_none() && !is_settings_file(path) && !is_unknown_lock(path) && self.action_file(path).is_none())
+            || (kind.is_none()
+                && !is_settings_file(path)
+                && !is_unknown_lock(path)
+                && !is_look_alike(path)
+                && self.action_file(path).is_none())
         {
             return false;
         }
@@ -337,7 +357,7 @@ fn walk(folder: &Path, excluded: Gitignore, skip: Skip) -> Walk {
 
 /// Returns whether a path is that of a file that a scan reads or compares.
 pub(crate) fn has_known_name(path: &Path) -> bool {
-    is_read(path) || is_settings_file(path) || is_unknown_lock(path)
+    is_read(path) || is_settings_file(path) || is_unknown_lock(path) || is_look_alike(path)
 }
 
 /// Returns whether a path is that of a dependency file, a workflow or an action manifest.

@@ -51,6 +51,7 @@ pub(crate) fn changes(states @ States { folder, now, then }: States<'_>, above: 
     items.extend(
         unlocked_scripts(now, then).chain(uncompiled_inputs(now, then)).chain(orphaned_locks(folder, now)).chain(newly_excluded(now, then)),
     );
+    items.extend(changed_look_alikes(states));
     let followed = outdated.followed.iter().map(|file| &file.path).chain(cargo.followed.difference(&cargo.members));
     Unlocked { items, locked_elsewhere: locked_elsewhere(states, followed, &explained), cargo_changes: cargo.changes }
 }
@@ -105,6 +106,17 @@ fn change_of_settings(file: &File, folder: &Earlier) -> Option<Item> {
         SettingsChange::Whole => "a package client runs it or takes settings from it, and its content cannot be checked".to_owned(),
     };
     Some(for_review(file, reason))
+}
+
+/// Returns an item for each changed file that a package client may read, because the scan cannot say then that nothing has changed.
+fn changed_look_alikes(states @ States { now, then, .. }: States<'_>) -> impl Iterator<Item = Item> {
+    let is_gone = |file: &&File| now.look_alikes.iter().chain(&now.files).all(|other| other.path != file.path);
+    let gone = then.look_alikes.iter().filter(is_gone).map(|file| File { sparse: now.sparse.clone(), ..file.clone() });
+    let is_shared = move |file: &File| states.folder.open(&file.path).is_ok() || Tracked::has(&file.path);
+    let changed = now.look_alikes.iter().cloned().chain(gone).filter(move |file| !states.is_unchanged(file) && is_shared(file));
+    let reason =
+        "the scan cannot read it, and its name suggests that it decides what is installed: review it, or exclude it in quorate.toml";
+    changed.map(|file| for_review(&file, reason.to_owned()))
 }
 
 /// Returns an item for each Python script that still has dependencies, and has lost its lock file.

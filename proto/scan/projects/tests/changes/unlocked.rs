@@ -22,7 +22,7 @@ fn is_reported(files: &[(&str, &str)], path: &str, before: &str, after: &str) ->
 }
 
 #[test]
-fn only_the_settings_that_choose_sources_patches_or_hooks_count() {
+fn every_setting_counts_unless_it_is_known_to_be_harmless() {
     let lock = npm_lock("1.2.0", "");
     for (path, before, after, counts) in [
         (".npmrc", "", "save-exact=true\nfund = false\npublic-hoist-pattern[]=*\n//registry.example/:_authToken=${TOKEN}", false),
@@ -51,10 +51,27 @@ fn only_the_settings_that_choose_sources_patches_or_hooks_count() {
         ("pip.conf", "[global]\nfind-links =\n  a", "[global]\nfind-links =\n  b", true),
         ("uv.toml", "", "not TOML", true),
         ("uv.toml", "exclude-dependencies = ['lib']", "", true),
+        (".npmrc", "", "setting-of-next-year=true", true),
+        (".cargo/config.toml", "", "[resolver]\nlockfile-path = 'target/Cargo.lock'", true),
+        ("uv.toml", "", "override-dependencies = [{ package = { name = 'lib' }, dependencies = ['other'] }]", true),
+        ("uv.toml", "sources = { lib = { index = 'ours' } }", "", true),
+        ("uv.lock", "version = 1", "version = 1\n[options]\nfork-strategy = 'fewest'", true),
+        ("uv.lock", "version = 1", "version = 1\nrevision = 3", false),
         (".env", "", "REGISTRY=images.example", false),
         (".env", "", "export BUN_CONFIG_REGISTRY=https://registry.example/", true),
     ] {
         assert_eq!(is_reported(&[("package-lock.json", &lock)], path, before, after), counts, "{path}: {after}");
+    }
+}
+
+#[test]
+fn an_unread_file_beside_a_manifest_counts_if_it_is_named_like_a_lock_file_or_a_client() {
+    let files = [("package.json", "{}"), ("package-lock.json", &npm_lock("1.2.0", ""))];
+    for path in ["aube-lock.yaml", "Other.LOCK", ".npm-extension.mjs", "package.yaml", "yarn.config.cjs"] {
+        assert!(is_reported(&files, path, "one", "two"), "{path}");
+    }
+    for path in [".npmignore", "lock.js", "block.json", "bundle.json", "package.md", "docs/aube-lock.yaml"] {
+        assert!(!is_reported(&files, path, "one", "two"), "{path}");
     }
 }
 
