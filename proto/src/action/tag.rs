@@ -23,6 +23,12 @@ impl<'a> VersionTag<'a> {
         numbers.split('.').all(is_number).then_some(Self { name, version, numbers })
     }
 
+    /// Splits a tag such as `save/v1.1.0` into its prefix and its version. A repository with several actions tags each of them in this way.
+    pub fn after_prefix(name: &'a str) -> Option<(&'a str, Self)> {
+        let mut starts = [0].into_iter().chain(name.match_indices(['/', '-', '_', '@']).map(|(at, _)| at + 1));
+        starts.find_map(|start| Some((&name[..start], Self::of(&name[start..])?)))
+    }
+
     /// Returns the tag's name.
     pub fn name(self) -> &'a str {
         self.name

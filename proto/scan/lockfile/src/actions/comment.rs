@@ -22,13 +22,13 @@ fn version_in(comment: &str) -> Option<&str> {
     }
     let word = words.next()?;
     // The tools write `tag=v1`, `pin@v1` and `ratchet:owner/repository@v1`.
-    let (prefix, name) = word.rsplit_once(['@', '=']).unwrap_or(("", word));
-    let is_known_prefix = prefix.contains('/') || prefix.is_empty() || is_one_of(prefix, &LABELS);
+    let is_label = |(label, _): &(&str, &str)| label.contains('/') || label.is_empty() || is_one_of(label, &LABELS);
+    let name = word.rsplit_once(['@', '=']).filter(is_label).map_or(word, |(_, name)| name);
     let name = name.trim_start_matches('(').trim_end_matches([',', ';', ':', '.', ')']);
-    let is_plain = name.len() <= TAG_BYTES_MAX && name.chars().all(|c| c.is_ascii_alphanumeric() || ".-+_".contains(c));
-    let tag = VersionTag::of(name).filter(|_| is_known_prefix && is_plain && !name.contains(".."))?;
-    // A bare number such as `2024-05-01` or `1234` is more likely a date or a ticket.
-    let is_marked = name.starts_with(['v', 'V']) || word.contains(['@', '=']);
+    let is_plain = name.len() <= TAG_BYTES_MAX && name.chars().all(|c| c.is_ascii_alphanumeric() || ".-+_/@".contains(c));
+    let (prefix, tag) = VersionTag::after_prefix(name).filter(|_| is_plain && !name.contains(".."))?;
+    // A bare number such as `2024-05-01`, `1234` or `ticket-12` is more likely a date or a ticket.
+    let is_marked = tag.name().starts_with(['v', 'V']) || (prefix.is_empty() && word.contains(['@', '=']));
     let is_sentence = !word.ends_with([',', ';', ':', '.', ')'])
         && words.next().is_some_and(|next| next.starts_with(char::is_alphabetic) && !next.ends_with(':'));
     // A reason may follow the version, as in `pinned to v1.2.3 because v2 needs a newer runner`.

@@ -29,11 +29,12 @@ pub enum CommentStanding {
 }
 
 impl Tags {
-    /// Returns the name of the tag that a comment means. People often add or leave out the leading `v`.
+    /// Returns the name of the tag that a comment means. People often add or leave out the leading `v`, or add the name of a branch.
     pub fn commented(&self, comment: &str) -> String {
         let is_known = |name: &str| self.remembered().get(name).is_some();
         let other = comment.strip_prefix(['v', 'V']).map_or_else(|| format!("v{comment}"), str::to_owned);
-        if !is_known(comment) && is_known(&other) { other } else { comment.to_owned() }
+        let unprefixed = VersionTag::after_prefix(comment).filter(|(_, version)| version.is_full()).map(|(_, version)| version.name());
+        [comment, &other].into_iter().chain(unprefixed).find(|name| is_known(name)).unwrap_or(comment).to_owned()
     }
 
     /// Checks the claim that the pinned `commit` has the version `tag`.
@@ -42,11 +43,13 @@ impl Tags {
     /// unless the commit is a release of another line.
     pub fn standing(&self, tag: &str, commit: &CommitId, is_reached: bool) -> CommentStanding {
         let line = VersionTag::of(tag).filter(|version| !version.is_full());
+        let is_moving = VersionTag::after_prefix(tag).is_some_and(|(_, version)| !version.is_full());
+        let is_of_other_line = line.is_some() && !self.current().full_tags_of(commit).is_empty();
         let covers_a_release =
             |known: &KnownTags| known.full_tags_of(commit).iter().any(|full| line.is_some_and(|line| line.covers(*full)));
         let has_commit = |known: &KnownTags| known.get(tag) == Some(commit) || covers_a_release(known);
         let now = self.current().get(tag).cloned();
-        if has_commit(self.current()) || (line.is_some() && is_reached && self.current().full_tags_of(commit).is_empty()) {
+        if has_commit(self.current()) || (is_moving && is_reached && !is_of_other_line) {
             CommentStanding::Matches
         } else if has_commit(self.remembered()) {
             CommentStanding::MovedAway { tag: tag.to_owned(), now }

@@ -103,7 +103,7 @@ impl KnownTags {
     /// Lists the full tags with this prefix, each with its name and its commit.
     fn releases<'a>(&'a self, prefix: &'a str) -> impl Iterator<Item = (VersionTag<'a>, &'a str, &'a CommitId)> {
         self.0.iter().filter_map(move |(name, commit)| {
-            let (_, tag) = split_prefix(name).filter(|(own, tag)| *own == prefix && tag.is_full())?;
+            let (_, tag) = VersionTag::after_prefix(name).filter(|(own, tag)| *own == prefix && tag.is_full())?;
             Some((tag, name.as_str(), commit))
         })
     }
@@ -116,7 +116,7 @@ impl KnownTags {
     /// Lists the full tags of `commit` that have a prefix.
     fn prefixed_tags_of<'a>(&'a self, commit: &CommitId) -> impl Iterator<Item = (&'a str, &'a str, VersionTag<'a>)> {
         self.0.iter().filter(move |(_, at)| *at == commit).filter_map(|(name, _)| {
-            let (prefix, tag) = split_prefix(name).filter(|(prefix, tag)| !prefix.is_empty() && tag.is_full())?;
+            let (prefix, tag) = VersionTag::after_prefix(name).filter(|(prefix, tag)| !prefix.is_empty() && tag.is_full())?;
             Some((name.as_str(), prefix, tag))
         })
     }
@@ -172,7 +172,7 @@ impl Tags {
     pub fn moves_without_releases(&self) -> Vec<TagMove> {
         let has_no_release =
             |(prefix, line): (&str, VersionTag<'_>)| !line.is_full() && self.remembered.in_line(prefix, line).next().is_none();
-        self.moves().filter(|moved| split_prefix(&moved.tag).is_some_and(has_no_release)).collect()
+        self.moves().filter(|moved| VersionTag::after_prefix(&moved.tag).is_some_and(has_no_release)).collect()
     }
 
     /// Remembers the new commit of a moving tag.
@@ -248,7 +248,7 @@ impl Tags {
 
     /// Returns whether a moving tag has moved to a newer release of its line.
     fn is_to_newer_release(&self, moved: &TagMove) -> bool {
-        let Some((prefix, line)) = split_prefix(&moved.tag).filter(|(_, tag)| !tag.is_full()) else { return false };
+        let Some((prefix, line)) = VersionTag::after_prefix(&moved.tag).filter(|(_, tag)| !tag.is_full()) else { return false };
         let left: Vec<_> = self.remembered.in_line(prefix, line).filter(|(.., at)| Some(*at) == moved.from.as_ref()).collect();
         // If the tag was not at a release, only the newest release is known to be newer.
         let releases = || self.remembered.in_line(prefix, line).filter(|(tag, _, at)| !tag.is_prerelease() && **at != moved.to).collect();
@@ -277,13 +277,7 @@ impl fmt::Display for TooManyTags {
 impl std::error::Error for TooManyTags {}
 
 fn is_version(name: &str) -> bool {
-    name.len() <= NAME_BYTES_MAX && split_prefix(name).is_some()
-}
-
-/// Splits a tag such as `save/v1.1.0` into its prefix and its version. A repository with several actions tags each of them in this way.
-fn split_prefix(name: &str) -> Option<(&str, VersionTag<'_>)> {
-    let mut starts = [0].into_iter().chain(name.match_indices(['/', '-', '_', '@']).map(|(at, _)| at + 1));
-    starts.find_map(|start| Some((&name[..start], VersionTag::of(&name[start..])?)))
+    name.len() <= NAME_BYTES_MAX && VersionTag::after_prefix(name).is_some()
 }
 
 /// Returns the numbers of a version, which its pre-releases share.

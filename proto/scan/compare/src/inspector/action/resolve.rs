@@ -143,7 +143,8 @@ impl ActionRepository<'_> {
     /// Checks a version comment. The history is read only if the listing does not confirm it.
     async fn standing(&self, tag: &str, commit: &CommitId) -> Result<CommentStanding, InspectError> {
         let standing = self.tags.standing(tag, commit, false);
-        let may_reach = standing != CommentStanding::Matches && VersionTag::of(tag).is_some_and(|version| !version.is_full());
+        let may_reach =
+            standing != CommentStanding::Matches && VersionTag::after_prefix(tag).is_some_and(|(_, version)| !version.is_full());
         let Some((tip, _)) = self.target_of(tag).filter(|_| may_reach) else { return Ok(standing) };
         let is_reached = self.revisions.descends(tip.as_str(), commit.as_str()).await?;
         Ok(self.tags.standing(tag, commit, is_reached))
