@@ -16,8 +16,10 @@ pub const PEOPLE_LISTED_MAX: usize = 8;
 /// The longest subject, name or message in a track record, in bytes.
 pub const TEXT_BYTES_MAX: usize = 200;
 
-/// The subject of [`DepartureKind::MissingTagOrProvenance`] for a release without a tag.
-pub const MISSING_TAG: &str = "a tag";
+/// The subject of [`DepartureKind::IrregularUpload`] for a release without a tag.
+pub const MISSING_TAG: &str = "it has no tag";
+/// Its subject for a release without provenance.
+pub const MISSING_PROVENANCE: &str = "it has no provenance";
 
 /// How many subjects of one kind of departure a headline names.
 const SUBJECTS_NAMED_MAX: usize = 4;
@@ -153,8 +155,8 @@ pub enum DepartureKind {
     HiddenCode,
     /// The package is new, but its code is in the repository of an established package.
     SplitPackage,
-    /// The release lacks a tag or provenance that its predecessors have, but a rebuild of its commit has verified it.
-    MissingTagOrProvenance,
+    /// The release lacks a tag or provenance that its predecessors have, or the file came late, but it has no new unchecked code.
+    IrregularUpload,
     /// A kind that a later version has added.
     #[serde(other)]
     Unknown,
@@ -213,7 +215,7 @@ impl TrackRecord {
 
     /// Whether a tag that is pushed later would end a weak risk signal.
     pub fn awaits_tag(&self) -> bool {
-        self.departures.iter().any(|one| one.kind == DepartureKind::MissingTagOrProvenance && one.subject.as_deref() == Some(MISSING_TAG))
+        self.departures.iter().any(|one| one.kind == DepartureKind::IrregularUpload && one.subject.as_deref() == Some(MISSING_TAG))
     }
 
     /// Whether an alert waits for the grace time of a late commit. Code that runs unasked gets none.
@@ -271,6 +273,14 @@ impl Departure {
     /// Returns the [clause](Self::clause) for people who read about `package`.
     pub fn clause_about(&self, package: &Purl) -> String {
         clause(std::slice::from_ref(self), Some(package))
+    }
+
+    /// Returns whether the signal says that the release lacks a tag or provenance that earlier releases have.
+    pub fn lacks_tag_or_provenance(&self) -> bool {
+        match self.kind {
+            DepartureKind::IrregularUpload => matches!(self.subject.as_deref(), Some(MISSING_TAG | MISSING_PROVENANCE)),
+            kind => matches!(kind, DepartureKind::NoTag | DepartureKind::NoProvenance),
+        }
     }
 
     /// Names the member, field, dependency, branch or person.
@@ -359,7 +369,7 @@ impl DepartureKind {
             Self::LateFile => "it was uploaded later, and can replace a file of the same release that has other code",
             Self::HiddenCode => "a long run of whitespace pushes code off the screen",
             Self::SplitPackage => "it is a new package from the repository of an established one",
-            Self::MissingTagOrProvenance => "it lacks something that earlier releases have",
+            Self::IrregularUpload => "it was not published as usual",
             Self::Unknown => "it departs from earlier releases in a way that only a newer Quorate knows",
         }
     }
@@ -385,7 +395,7 @@ impl DepartureKind {
                 | Self::RemovedMember
                 | Self::StrayMember
                 | Self::SplitPackage
-                | Self::MissingTagOrProvenance
+                | Self::IrregularUpload
         )
     }
 

@@ -145,13 +145,13 @@ fn members(files: &[(&str, &str)]) -> Vec<PublishedMember> {
 }
 
 #[test]
-fn the_publishers_commit_comes_before_a_tag() {
+fn a_tag_comes_before_the_publishers_commit_if_both_have_as_many_files() {
     let mut world = World::new();
     let named = world.commit(&[("manifest", "demo 1.2.3")]);
     let tagged = world.commit(&[("other", "")]);
     world.git(&["tag", "v1.2.3"]);
     let found = world.find(|wanted| wanted.commit = Some(&named));
-    assert_eq!(found, [(named.clone(), FoundBy::PublisherCommit), (tagged, FoundBy::Tag)]);
+    assert_eq!(found, [(tagged, FoundBy::Tag), (named.clone(), FoundBy::PublisherCommit)]);
 }
 
 #[test]

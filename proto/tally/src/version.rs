@@ -107,7 +107,7 @@ impl TallyVersion {
     /// A kind of departure as the programs of this version read it. A kind that no version knows yet counts as an unknown, strong signal.
     pub(crate) fn read_kind(self, kind: DepartureKind) -> DepartureKind {
         let last_known = match self {
-            Self::V16 => DepartureKind::MissingTagOrProvenance,
+            Self::V16 => DepartureKind::IrregularUpload,
             Self::V15 => DepartureKind::SplitPackage,
             Self::V14 => DepartureKind::DependencyScript,
             _ => DepartureKind::FirstRelease,

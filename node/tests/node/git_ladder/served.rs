@@ -127,7 +127,7 @@ fn a_squashed_commit_counts_by_its_tree() {
     world.commit(&[("code", "later")]);
     for access in [world.access(), Server::start(&world, |_| Manner::Usual).access()] {
         let found = world.find_with(&access, |wanted| wanted.commit = Some(&proposed)).unwrap();
-        assert_eq!((commits(&found)[0], found[0].source.found_by, found[0].lacks.len()), (proposed.as_str(), FoundBy::PublisherCommit, 0));
+        assert_eq!((commits(&found)[1], found[1].source.found_by, found[1].lacks.len()), (proposed.as_str(), FoundBy::PublisherCommit, 0));
     }
 }
 

@@ -27,6 +27,7 @@ pub mod version;
 mod access;
 pub(crate) mod batch;
 mod blobs;
+mod choice;
 mod commit_reader;
 mod content;
 mod descent;
@@ -224,7 +225,7 @@ impl GitAccess {
             target.blobs.repository = target.blobs.repository.limited_to(folder);
         }
         let inspector = CommitInspector::new(target.blobs.clone(), wanted);
-        let mut search = Search { target, inspector, found: Vec::new(), misses: Vec::new() };
+        let mut search = Search { target, inspector, found: Vec::new(), early_tags: Vec::new(), misses: Vec::new() };
         search.run().await?;
         // `candidates` consumes the search, which releases the lock on the cached clone before submodules are fetched.
         let mut candidates = search.candidates(&self.keys).await?;
@@ -247,6 +248,8 @@ struct Search<'a> {
     target: Target,
     inspector: CommitInspector<'a>,
     found: Vec<Found>,
+    /// The version's tags whose commits still have another version.
+    early_tags: Vec<(Tag, Arc<InspectedCommit>)>,
     misses: Vec<Miss>,
 }
 
@@ -441,19 +444,15 @@ impl Search<'_> {
             }
         }
         let is_younger = |found: &Found| is_late(&found.inspection);
-        let best = self.best().map_or((0, 0), |best| (best.inspection.fit.matched, best.inspection.fit.slack()));
-        // Commits that match clearly fewer files than the best commit rank last. Among the others, prefer commits made before the release,
-        // and then follow the order of `FoundBy`, e.g. a tagged commit before one that was found by file content.
-        let shortfall =
-            |found: &Found| if found.inspection.fit.matched + best.1 >= best.0 { 0 } else { best.0 - found.inspection.fit.matched };
-        let sureness = |found: &Found| found.inspection.package.as_ref().map(|package| package.sureness).ok();
-        let matched = |found: &Found| std::cmp::Reverse(found.inspection.fit.matched);
-        self.found.sort_by_key(|found| (shortfall(found), is_younger(found), found.by, matched(found), sureness(found)));
+        self.rank(is_younger);
         self.found.truncate(CANDIDATES_MAX);
         let mut candidates = Vec::new();
         for found in &self.found {
             candidates
                 .push(self.candidate(found, is_younger(found), keys).await.map_err(|error| miss::of_search(&self.target.address, error))?);
+        }
+        if let Some(tag) = self.adjacent_tag().await.map_err(|error| miss::of_search(&self.target.address, error))? {
+            candidates[0].source.reference = Some(format!("refs/tags/{}", tag.name));
         }
         Ok(candidates)
     }

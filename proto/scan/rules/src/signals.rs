@@ -67,8 +67,15 @@ pub enum Observations<'a> {
         /// Whether a cooldown is not enough, because the project had pinned that release, or nobody else sees the private package.
         needs_review: bool,
     },
-    /// A package that was added to its release later, with other code than the file of this name, which it can replace.
-    LateFile(&'a str),
+    /// A package that was added to its release over a day later. The uploader chooses its platform tag, so it can replace any file.
+    LateFile {
+        /// The name of the most similar file that came in time.
+        original: &'a str,
+        /// Whether the commit or a rebuild contains all of its code.
+        is_checked: bool,
+    },
+    /// A package whose registry lists no other release, although the project had pinned this version.
+    UnlistedPin(&'a str),
     /// A version of a Go module.
     GoModule(&'a GoModule),
     /// A release of a GitHub Action.
@@ -98,8 +105,17 @@ pub fn detect(observations: Observations<'_>) -> TrackRecord {
             let subject = format!("{url}, unless version {version}, which names another owner's, was uploaded later");
             TrackRecord::of(None, vec![Departure::new(weight, DepartureKind::NewRepository).about(&subject)])
         }
-        Observations::LateFile(replaced) => {
-            TrackRecord::of(None, vec![Departure::new(Weight::Notable, DepartureKind::LateFile).about(replaced)])
+        Observations::LateFile { is_checked: true, .. } => {
+            let signal =
+                Departure::new(Weight::Notable, DepartureKind::IrregularUpload).about("the file came over a day after its release");
+            TrackRecord::of(None, vec![signal])
+        }
+        Observations::LateFile { original, .. } => {
+            TrackRecord::of(None, vec![Departure::new(Weight::Notable, DepartureKind::LateFile).about(original)])
+        }
+        Observations::UnlistedPin(version) => {
+            let subject = format!("the registry lacks {version}, which the project had pinned, so nothing confirms the repository");
+            TrackRecord::of(None, vec![Departure::new(Weight::Notable, DepartureKind::HistoryNotRead).about(&subject)])
         }
         Observations::Package(upload, history) => package::detect(upload, history),
         Observations::Oversized { since, limit_bytes } => {

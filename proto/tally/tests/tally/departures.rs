@@ -428,7 +428,7 @@ fn a_vouch_is_proposed_for_as_long_as_the_cooldown_holds_the_file() {
 
 #[test]
 fn a_verdict_names_version_16_for_a_verified_release_without_a_tag() {
-    let kind = DepartureKind::MissingTagOrProvenance;
+    let kind = DepartureKind::IrregularUpload;
     let release = Release::changed("1.2.1", "RR", |result| found(result).track_record.as_mut().unwrap().departures[0].kind = kind);
     assert_eq!(release.verdict(&[], 0).engine, "quorate-tally/16");
     let earlier = quorate_tally::TallyVersion::V15.tally(&release.policy, &release.file, &release.results, at(0));

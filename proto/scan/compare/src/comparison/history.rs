@@ -59,6 +59,8 @@ pub(super) struct ReleaseHistory {
     remembered_repository: Option<String>,
     /// Whether no release is known to be earlier, even if this one is compared with a higher version.
     pub(super) may_be_first: bool,
+    /// The version that the project had pinned, if the registry lists no other release and this machine has stored none.
+    pub(super) unlisted_pin: Option<String>,
     /// The URLs of the repositories that are trusted as the package's own because older releases name them, in search order.
     pub(super) established: Vec<String>,
     /// Whether the release's commit is in a new repository, and the only evidence of the move is a link in an earlier release or in the old
@@ -107,6 +109,7 @@ impl ReleaseHistory {
             let tagged = &Box::pin(earlier::tagged_versions(context, artifact)).await?;
             releases = artifact.registry.history(KnownVersions { tagged, ..known }).await.map_err(InspectError::list(&release.package))?;
         }
+        let unlisted_pin = context.pinned.clone().filter(|_| releases.others.iter().all(|other| other.order.is_eq()));
         if let Some(pinned) = &context.pinned {
             let order = release.package.version_order();
             releases.note_pin(release.registry.published_at, |version| list_order(order, version, pinned).is_le());
@@ -137,6 +140,7 @@ impl ReleaseHistory {
         Ok(Self {
             context: Arc::clone(context),
             may_be_first,
+            unlisted_pin: unlisted_pin.filter(|_| remembered.is_none()),
             artifact: artifact.clone(),
             depth,
             releases,

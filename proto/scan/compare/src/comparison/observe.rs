@@ -167,6 +167,11 @@ impl Observed<'_> {
         let has_previous = history.as_ref().is_some_and(|history| matches!(history.earlier, EarlierReleases::WithCommits { .. }));
         let further = Box::pin(package.signals_beyond_previous(record.since.as_deref(), has_previous)).await?;
         record = merged(record, further);
+        if let Some(pinned) = &package.comparison.history.unlisted_pin {
+            // The package is not new, and it may not have moved. The hold stays, because the uploader alone names the repository.
+            record.departures.retain(|signal| !matches!(signal.kind, DepartureKind::FirstRelease | DepartureKind::NewRepository));
+            record = merged(record, detect(Observations::UnlistedPin(pinned)).departures);
+        }
         for signal in &mut record.departures {
             Box::pin(package.name_commit(signal, history.as_ref())).await?;
         }
@@ -268,7 +273,9 @@ impl<'a> Package<'a> {
         let comparison = self.comparison;
         // The signals about the source ask what the release would have without its rebuild.
         let has_changed_code = self.with_upload(|upload| Upload { backing: Backing::Commit, ..upload }.has_changed_code(previous));
-        let is_tagged = comparison.located.candidates.iter().any(|own| own.source.reference.is_some());
+        // The uploader writes the content that chooses the commit, so a tag on another candidate does not count.
+        let is_tagged = comparison.located.candidates.first().is_some_and(|own| own.source.reference.is_some());
+        let can_matter = has_changed_code || comparison.history.depth == Depth::AllSignals;
         Ok(SourceFacts {
             source_status: comparison.status,
             prereleases: comparison.history.prereleases(),
@@ -276,7 +283,7 @@ impl<'a> Package<'a> {
             is_rerelease: comparison.is_rerelease,
             lost: Lost {
                 tag: !is_tagged && releases.iter().all(|release| release.tag.is_some()),
-                provenance: has_changed_code && self.has_lost_provenance().await?,
+                provenance: can_matter && self.has_lost_provenance().await?,
             },
             is_control_exact: false,
         })

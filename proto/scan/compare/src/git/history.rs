@@ -177,12 +177,20 @@ async fn touching(inspector: &CommitInspector<'_>, period: RangeInclusive<i64>, 
         inspector.check_time()?;
         inspector.blobs.fetch(some).await?;
     }
-    let text = format!("-S{}", inspector.wanted.version);
+    let text = format!("-S{}", whole_version(&inspector.wanted.version));
     // `--no-walk` must follow `--max-count`, which switches it off.
-    let options = [COMMITS_MAX, &text, "--full-history", "--no-walk=unsorted"];
+    let options = [COMMITS_MAX, &text, "--pickaxe-regex", "--full-history", "--no-walk=unsorted"];
     let args: Vec<&str> = options.into_iter().chain(paths.iter().map(String::as_str)).collect();
     let commits: Vec<&str> = changes.iter().map(|change| change.commit.as_str()).collect();
     repository.log_of(&commits, &args, SEARCH_MAX.min(inspector.left())).await
+}
+
+/// Returns a regular expression for `version` that does not match the start of another one, such as `1.2.1-dev` or `1.2.10` for `1.2.1`.
+///
+/// Git only counts the matches, so it would otherwise miss the commit that turns a development version into the release.
+fn whole_version(version: &str) -> String {
+    let literal: String = version.chars().flat_map(|c| r".+*?()[]{}|^$\".contains(c).then_some('\\').into_iter().chain([c])).collect();
+    format!(r"{literal}(\.0)*([^-._0-9A-Za-z]|$)")
 }
 
 /// Returns the newest commit made before the release, or `None` if the publication time is unknown.

@@ -57,7 +57,10 @@ impl Search<'_> {
         let package = match &inspection.package {
             Ok(package) => package,
             Err(why @ Contradiction::OtherPackages(_)) => return Ok(Some(Miss::NoManifest { tag: name, why: why.to_string() })),
-            Err(why) => return Ok(Some(Miss::MovedTag { tag: name, why: why.to_string() })),
+            Err(why) => {
+                self.early_tags.push((tag.clone(), Arc::clone(&inspection)));
+                return Ok(Some(Miss::MovedTag { tag: name, why: why.to_string() }));
+            }
         };
         if let Some(parsed) = TagName::parse(&tag.name).filter(|parsed| self.may_be_contested(*parsed, package, all))
             && let Owner::Other(why) = self.components(&inspection, package).await?.owner(parsed, &all.names)

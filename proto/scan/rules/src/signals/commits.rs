@@ -107,6 +107,8 @@ impl Signing {
 pub struct Elsewhere {
     /// The name of a branch that contains the commit, if there is one.
     pub branch: Option<String>,
+    /// Whether the release's tag points to the commit.
+    pub is_tagged: bool,
 }
 
 impl CommitFacts {

@@ -221,7 +221,7 @@ impl<'a> Upload<'a> {
             origins: self.origins,
             habits: self.habits,
             backing: self.backing,
-            is_off_branch: self.commits.is_off_branch(),
+            is_stray: self.commits.is_stray(),
             nearest: &reference.baselines[0],
             others: &reference.baselines[1..],
             nearest_file: reference.contents.as_deref(),
@@ -274,6 +274,13 @@ impl CommitHistory {
     /// Returns whether the release commit is outside the branch of the previous releases.
     pub fn is_off_branch(&self) -> bool {
         self.facts().is_some_and(|facts| facts.off_branch.is_some())
+    }
+
+    /// Returns whether the release commit is outside that branch, and is not a tagged commit on another one.
+    ///
+    /// An attacker with a registry token can push neither a tag nor a branch, but can name any commit that somebody has left behind.
+    pub fn is_stray(&self) -> bool {
+        self.facts().and_then(|facts| facts.off_branch.as_ref()).is_some_and(|place| !place.is_tagged || place.branch.is_none())
     }
 
     fn facts(&self) -> Option<&CommitFacts> {

@@ -6,7 +6,7 @@ use quorate_proto::account::{Account, Change};
 use quorate_proto::comparison::{Difference, DifferenceClass};
 use quorate_proto::result::{DifferenceList, Outcome, Source, SourceKind};
 use quorate_proto::source_comparison::{CodeStatus, ComparedFiles};
-use quorate_proto::track_record::{DepartureKind, Weight};
+use quorate_proto::track_record::{Departure, DepartureKind, Weight};
 
 use super::{FileOrigin, FileStatus};
 use crate::actions::code::{ActionCode, ActionKind};
@@ -127,6 +127,14 @@ impl FileChecks {
     pub fn concluded(mut self, result: Concluded<'_>) -> Self {
         let Concluded { outcome, source, account, changes } = result;
         let differing = if let Outcome::Different { differences, .. } = outcome { published_differences(differences) } else { None };
+        let signals = account.track_record.iter().flat_map(|record| &record.departures);
+
+        // Committed code can read any key of the manifest. So a harmless key is trusted only if the maintainers have made the release.
+        if !outcome.reproduces() && signals.clone().any(Departure::lacks_tag_or_provenance) {
+            for check in self.listed.values_mut().filter(|check| check.origin == FileOrigin::Manifest) {
+                check.origin = FileOrigin::Edited;
+            }
+        }
 
         // A build from the published source distribution checks nothing, because the uploader has written that too.
         let is_from_commit = source.is_some_and(|source| source.kind == SourceKind::Git) && account.commit.is_some();
@@ -137,12 +145,12 @@ impl FileChecks {
             }
         }
 
-        let signals = account.track_record.iter().flat_map(|record| &record.departures);
-        let downgraded: Vec<_> = signals.filter(|one| one.weight == Weight::Downgraded).filter_map(|one| one.subject.as_deref()).collect();
+        let downgraded: Vec<_> =
+            signals.clone().filter(|one| one.weight == Weight::Downgraded).filter_map(|one| one.subject.as_deref()).collect();
         for check in self.listed.values_mut().filter(|check| downgraded.contains(&check.path.as_str())) {
             check.origin = FileOrigin::Unexplained;
         }
-        for signal in account.track_record.iter().flat_map(|record| &record.departures) {
+        for signal in signals {
             if signal.kind == DepartureKind::UnknownSetting {
                 for check in self.listed.values_mut().filter(|check| check.has_unknown_setting) {
                     check.origin = FileOrigin::Unexplained;

@@ -37,7 +37,7 @@ async fn a_match_lowers_a_missing_tag_to_a_weak_signal() {
     assert!(finding.outcome.reproduces(), "{:?}", finding.outcome);
     let signals = finding.account.unwrap().track_record.unwrap().departures;
     let signals: Vec<_> = signals.iter().map(|signal| (signal.kind, signal.weight)).collect();
-    assert_eq!(signals, [(DepartureKind::MissingTagOrProvenance, Weight::Notable)]);
+    assert_eq!(signals, [(DepartureKind::IrregularUpload, Weight::Notable)]);
 }
 
 #[tokio::test]

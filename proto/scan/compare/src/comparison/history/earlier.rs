@@ -5,8 +5,8 @@ use quorate_rules::contents::Contents;
 use quorate_rules::contents::file_kinds::names_a_platform;
 use quorate_rules::judge::source_status::CommitMatch;
 use quorate_rules::origins::commit_files::CommitFiles;
+use quorate_rules::releases::ONE_UPLOAD;
 use quorate_rules::releases::baseline::Baseline;
-use quorate_rules::releases::{ONE_UPLOAD, has_same_code};
 use quorate_rules::signals::package::source::Prereleases;
 use quorate_rules::signals::settled::has_new_script;
 
@@ -87,14 +87,10 @@ impl ReleaseHistory {
         Ok(None)
     }
 
-    /// Returns the name of the release's original file for the same machines, if `published` arrived later and has other code.
-    pub(crate) async fn replaced_file(&self, published: &Contents) -> Result<Option<String>, InspectError> {
+    /// Returns the name of a file of the same release that was uploaded over a day earlier, if there is one.
+    pub(crate) fn original_file(&self) -> Option<&str> {
         let is_original = |other: &&Listing| other.published_at.zip(self.at()).is_some_and(|(own, at)| own.plus(ONE_UPLOAD) < at);
-        let Some(sibling) = self.releases.others.iter().filter(|other| other.order.is_eq()).find(is_original) else { return Ok(None) };
-        let Some(artifact) = self.download(sibling).await? else { return Ok(None) };
-        let original = contents_of(&artifact).await?;
-        let machines = |file: &Contents| (file.has_top_folder, self.artifact.packaging.platform(&file.file));
-        Ok((machines(&original) == machines(published) && !has_same_code(&original, published)).then_some(original.file))
+        self.releases.others.iter().filter(|other| other.order.is_eq()).find(is_original).map(|other| other.file.name().as_str())
     }
 
     /// Returns `release` with its commit, or nothing if the package's repository has none for it.

@@ -16,8 +16,8 @@ use crate::error::InspectError;
 #[derive(Default)]
 struct SinceBase {
     signals: Vec<Departure>,
-    /// Whether the release's commit is outside the branch of that release.
-    is_off_branch: bool,
+    /// Whether the release's commit is outside the branch of that release, and lacks a tag or a branch.
+    is_stray: bool,
 }
 
 impl SourceComparison {
@@ -30,6 +30,9 @@ impl Package<'_> {
     /// Returns all of these signals. `previous` is the previous release's version, and `has_commit` says whether its commit was found.
     pub(super) async fn signals_beyond_previous(&self, previous: Option<&str>, has_commit: bool) -> Result<Vec<Departure>, InspectError> {
         let mut found = if self.files.is_verified { Vec::new() } else { Box::pin(self.signals_of_its_own(has_commit)).await? };
+        if let Some(original) = self.comparison.history.original_file() {
+            found.extend(detect(Observations::LateFile { original, is_checked: !self.has_unchecked_code() }).departures);
+        }
         if let Some(previous) = previous {
             if self.comparison.history.may_be_first {
                 found.extend(detect(Observations::FirstRelease).departures);
@@ -60,7 +63,7 @@ impl Package<'_> {
 
     async fn signals_of_its_own(&self, has_previous_commit: bool) -> Result<Vec<Departure>, InspectError> {
         let comparison = self.comparison;
-        let SourceComparison { history, located, origins, published, .. } = comparison;
+        let SourceComparison { history, located, origins, .. } = comparison;
         let mut found = comparison.missing_proofs();
         if located.names_unread_repository() {
             found.extend(detect(Observations::GoneRepository).departures);
@@ -74,22 +77,19 @@ impl Package<'_> {
         } else if lacks_commit && !has_previous_commit && Box::pin(history.has_only_earlier_tags()).await? {
             found.extend(detect(Observations::AfterTaggedReleases).departures);
         }
-        if let Some(replaced) = Box::pin(history.replaced_file(published)).await? {
-            found.extend(detect(Observations::LateFile(&replaced)).departures);
-        }
         Ok(found)
     }
 
-    /// Returns the signals for install scripts that were committed beside the branch of a much older release.
+    /// Returns the signals for install scripts in a stray commit that a much older release lacks.
     ///
     /// The first release with such a script is a trust downgrade, so it must not make the script look usual in the next one.
     async fn scripts_from_other_branch(&self, previous: &str) -> Result<Vec<Departure>, InspectError> {
         let SourceComparison { history, published, .. } = self.comparison;
         let anchor = if self.backing == Backing::None { None } else { history.anchor_without_scripts(published).await? };
         let Some(anchor) = anchor.filter(|anchor| anchor.version != previous) else { return Ok(Vec::new()) };
-        let SinceBase { mut signals, is_off_branch } = self.since(anchor).await?;
+        let SinceBase { mut signals, is_stray } = self.since(anchor).await?;
         // The comparison of a settled release reads no branches. Any signal makes the inspector repeat it with the whole history.
-        signals.retain(|signal| signal.kind.runs_unasked() && (is_off_branch || history.depth == Depth::Settled));
+        signals.retain(|signal| signal.kind.runs_unasked() && (is_stray || history.depth == Depth::Settled));
         Ok(signals)
     }
 
@@ -132,6 +132,6 @@ impl Package<'_> {
         };
         let facts = Box::pin(package.history(earlier, None)).await?;
         signals.extend(package.with_upload(|upload| detect(Observations::Package(upload, &facts))).departures);
-        Ok(SinceBase { signals, is_off_branch: package.commits.is_off_branch() })
+        Ok(SinceBase { signals, is_stray: package.commits.is_stray() })
     }
 }

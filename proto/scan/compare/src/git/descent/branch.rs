@@ -59,7 +59,7 @@ impl Upstream {
                 return Ok(None);
             }
         }
-        Ok(Some(Elsewhere { branch }))
+        Ok(Some(Elsewhere { branch, is_tagged: own.tag.is_some() }))
     }
 
     /// Returns whether the previous release's commit was dropped from the history, e.g. by a force push, in a project whose releases

@@ -56,7 +56,7 @@ impl ActionRepository<'_> {
             history.add_hidden_code(&self.files(some.to_vec()).await?);
         }
         let changed: Vec<_> = release.code.generated.iter().filter(is_changed).collect();
-        if !changed.is_empty() && self.differs_only_in_output(release, &previous.entries).await? {
+        if !changed.is_empty() && self.is_only_output(&BranchChanges::of(&release.code, &release.entries, &previous.entries)).await? {
             let mut own = self.files(changed.iter().copied().take(GENERATED_MAX).collect()).await?;
             let counterparts = self.files(previous.entries.iter().filter(|file| own.contains_key(file.path.as_str())).collect()).await?;
             own.extend(changed.get(GENERATED_MAX).map(|file| (file.path.as_str(), None)));
@@ -69,11 +69,13 @@ impl ActionRepository<'_> {
     async fn only_adds_output(&self, release: &ActionRelease) -> Result<bool, InspectError> {
         let repository = self.revisions.repository();
         let Some(base) = repository.branch_point(release.commit.as_str()).await? else { return Ok(false) };
-        self.differs_only_in_output(release, &repository.entries(&base).await?).await
+        let base = repository.entries(&base).await?;
+        let changes = BranchChanges::of(&release.code, &release.entries, &base);
+        // Output that the branch has cannot honestly change while its inputs stay the same.
+        Ok(!changes.replaces_output() && self.is_only_output(&changes).await?)
     }
 
-    async fn differs_only_in_output(&self, release: &ActionRelease, base: &[Entry]) -> Result<bool, InspectError> {
-        let changes = BranchChanges::of(&release.code, &release.entries, base);
+    async fn is_only_output(&self, changes: &BranchChanges<'_>) -> Result<bool, InspectError> {
         let ids = changes.wanted();
         let contents = self.revisions.contents(&ids, CONTENT_BYTES_MAX).await?;
         Ok(changes.is_only_output(&ids.into_iter().map(str::to_owned).zip(contents).collect()))

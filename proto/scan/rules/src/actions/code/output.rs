@@ -20,6 +20,8 @@ const DEVELOPMENT_DIRECTORIES: [&str; 4] = [".github/workflows/", "__tests__/", 
 pub struct BranchChanges<'a> {
     /// Whether the names of the changed files already show that the commit changes more than build output.
     changes_source: bool,
+    /// Whether the commit changes or removes build output that its ancestor has.
+    replaces_output: bool,
     /// The files that npm reads, each with its earlier state. Only a file beside the build output may lack one.
     manifests: Vec<(&'a Entry, Option<&'a Entry>)>,
 }
@@ -37,10 +39,11 @@ impl<'a> BranchChanges<'a> {
     pub fn of(code: &ActionCode, entries: &'a [Entry], base: &'a [Entry]) -> Self {
         let layout = Layout::of(code);
         let mut earlier: BTreeMap<_, _> = base.iter().map(|file| (file.path.as_str(), file)).collect();
-        let mut changes_source = false;
+        let (mut changes_source, mut replaces_output) = (false, false);
         let mut manifests = Vec::new();
         for file in entries {
             let before = earlier.remove(file.path.as_str());
+            replaces_output |= layout.generated.contains(file.path.as_str()) && before.is_some_and(|before| before != file);
             if before == Some(file) || layout.generated.contains(file.path.as_str()) || layout.cannot_run(file) {
                 continue;
             }
@@ -52,8 +55,14 @@ impl<'a> BranchChanges<'a> {
                 changes_source = true;
             }
         }
+        replaces_output |= earlier.values().any(|removed| layout.is_earlier_output(removed));
         changes_source |= !earlier.into_values().all(|removed| layout.may_be_removed(removed));
-        Self { changes_source, manifests }
+        Self { changes_source, replaces_output, manifests }
+    }
+
+    /// Returns whether the commit changes or removes build output that its ancestor has.
+    pub const fn replaces_output(&self) -> bool {
+        self.replaces_output
     }
 
     /// Lists the IDs of the blobs that [`Self::is_only_output`] reads.
@@ -86,6 +95,10 @@ impl<'a> Layout<'a> {
         self.outputs.contains(output_of(&file.path))
     }
 
+    fn is_earlier_output(&self, file: &Entry) -> bool {
+        self.is_output(file) && (kinds::is_javascript(&file.path) || kinds::is_dependency(&file.path))
+    }
+
     fn cannot_run(&self, file: &Entry) -> bool {
         // A script may read its settings from `version.txt`, and Node.js loads a file `changelog` in place of `changelog.js`.
         let is_ambiguous = ["", "txt"].iter().any(|ending| extension(&file.path).eq_ignore_ascii_case(ending)) && !self.is_output(file);
@@ -95,9 +108,10 @@ impl<'a> Layout<'a> {
 
     /// Returns whether a file's absence changes nothing. Without a lock file or a module, for example, a build may use other code.
     fn may_be_removed(&self, file: &Entry) -> bool {
-        let is_earlier_output = self.is_output(file) && (kinds::is_javascript(&file.path) || kinds::is_dependency(&file.path));
         let is_unused = |directory: &str| file.path.starts_with(directory) && !self.runs.iter().any(|path| path.starts_with(directory));
-        self.cannot_run(file) || is_earlier_output || (!self.generated.is_empty() && DEVELOPMENT_DIRECTORIES.into_iter().any(is_unused))
+        self.cannot_run(file)
+            || self.is_earlier_output(file)
+            || (!self.generated.is_empty() && DEVELOPMENT_DIRECTORIES.into_iter().any(is_unused))
     }
 }
 

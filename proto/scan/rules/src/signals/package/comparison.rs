@@ -16,8 +16,8 @@ pub(super) struct ReleaseComparison<'a> {
     pub(super) origins: &'a FileOrigins,
     pub habits: &'a Habits,
     pub(super) backing: Backing,
-    /// Whether the release commit is outside the branch of the previous releases.
-    pub(super) is_off_branch: bool,
+    /// Whether the release commit is outside the branch of the previous releases, and lacks a tag or a branch.
+    pub(super) is_stray: bool,
     /// The main earlier release to compare with, called the *nearest* release.
     pub(super) nearest: &'a Baseline,
     /// Further earlier releases. They are used only to tell which files stay the same from release to release.

@@ -51,7 +51,7 @@ impl<'a> ReleaseComparison<'a> {
             // Whoever can commit the dependency could have committed its code to this package, and the dependency is checked itself.
             let is_split_off = facts.is_some_and(|facts| facts.is_in_commit && facts.age != NameAge::Unlisted)
                 && weight == Weight::Notable
-                && !self.is_off_branch;
+                && !self.is_stray;
             found.extend(
                 (is_young && !is_split_off).then(|| Departure::new(weight, DepartureKind::YoungDependency).about(&dependency.name)),
             );

@@ -1,6 +1,6 @@
 //! Compares how a release and its previous releases are linked to their repository. SPEC risk-signals: Trust downgrades.
 
-use quorate_proto::track_record::{Departure, DepartureKind, MISSING_TAG, Weight};
+use quorate_proto::track_record::{Departure, DepartureKind, MISSING_PROVENANCE, MISSING_TAG, Weight};
 
 use super::{Backing, ReleaseComparison, weight};
 use crate::judge::source_status::{CommitMatch, RepositoryStatus, SourceStatus};
@@ -49,7 +49,7 @@ impl ReleaseComparison<'_> {
     /// weakens these signals.
     pub(super) fn of_source(&self, facts: SourceFacts) -> Vec<Departure> {
         if self.backing == Backing::Rebuild {
-            return Self { backing: Backing::Commit, ..*self }.of_source(facts).into_iter().filter_map(after_match).collect();
+            return Self { backing: Backing::Commit, ..*self }.of_source(facts).into_iter().filter_map(for_checked_code).collect();
         }
         let has_changed_code = self.has_changed_code();
         let is_versioned = facts.source_status.commit_match() == Some(CommitMatch::Versioned);
@@ -65,12 +65,13 @@ impl ReleaseComparison<'_> {
         if facts.is_rerelease {
             found.push(Departure::new(Weight::Notable, DepartureKind::NoCommit));
         }
-        if is_versioned && facts.lost.tag && has_changed_code {
-            found.push(Departure::new(Weight::Downgraded, DepartureKind::NoTag));
-        }
-        if facts.lost.provenance && has_changed_code {
-            found.push(Departure::new(weight(is_versioned && self.has_changed_build()), DepartureKind::NoProvenance));
-        }
+        // Only the upload says that the maintainers meant such a release, so it has a signal whatever it contains.
+        let tag = (is_versioned && facts.lost.tag).then(|| Departure::new(Weight::Downgraded, DepartureKind::NoTag));
+        let provenance =
+            facts.lost.provenance.then(|| Departure::new(weight(is_versioned && self.has_changed_build()), DepartureKind::NoProvenance));
+        found.extend(
+            tag.into_iter().chain(provenance).filter_map(|signal| if has_changed_code { Some(signal) } else { for_checked_code(signal) }),
+        );
         if facts.is_control_exact {
             let has_cause = self.has_changed_build() || !self.has_any_foreign_words();
             let changed =
@@ -100,12 +101,12 @@ impl ReleaseComparison<'_> {
     }
 }
 
-/// Returns what remains of a signal once a rebuild has verified the release.
-fn after_match(signal: Departure) -> Option<Departure> {
-    let missing = |subject| Departure::new(Weight::Notable, DepartureKind::MissingTagOrProvenance).about(subject);
+/// Returns what remains of a signal if a rebuild has verified the release, or if none of its unchecked code is new.
+fn for_checked_code(signal: Departure) -> Option<Departure> {
+    let missing = |subject| Departure::new(Weight::Notable, DepartureKind::IrregularUpload).about(subject);
     match signal.kind {
         DepartureKind::NoCommit | DepartureKind::NoTag => Some(missing(MISSING_TAG)),
-        DepartureKind::NoProvenance => Some(missing("provenance")),
+        DepartureKind::NoProvenance => Some(missing(MISSING_PROVENANCE)),
         DepartureKind::NotRebuilt => None,
         _ => Some(signal),
     }

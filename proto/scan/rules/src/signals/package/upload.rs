@@ -68,7 +68,7 @@ impl<'a> ReleaseComparison<'a> {
     fn new_hooks(&self) -> Vec<Departure> {
         let hook = |effect, subject: &str, is_committed: bool| {
             let kind = if effect == Effect::StartupFile { DepartureKind::StartupFile } else { DepartureKind::InstallScript };
-            Departure::new(weight(is_committed && !self.is_off_branch), kind).about(subject)
+            Departure::new(weight(is_committed && !self.is_stray), kind).about(subject)
         };
         let mut found = Vec::new();
         for (place, member) in self.evidence.published.members.iter().enumerate() {
