@@ -4,7 +4,7 @@ mod actions;
 mod clues;
 mod projects;
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::num::NonZeroUsize;
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -26,6 +26,8 @@ const THREADS_MAX: usize = 4;
 
 /// Origins that a row names. The rest is counted.
 const ORIGINS_SHOWN_MAX: usize = 3;
+/// Packages that the report names because the list has other versions of them. The rest is counted.
+const OTHER_VERSIONS_SHOWN_MAX: usize = 100;
 
 /// The note that names what no search can see, so that nobody takes "none is listed" for more than it is.
 pub const NOT_SEARCHED: &str =
@@ -49,6 +51,8 @@ struct Findings {
     packages: usize,
     /// The digests of the list that a package pins.
     pinned: HashSet<String>,
+    /// A sentence about each release whose package is on the list with other versions.
+    other_versions: BTreeSet<String>,
     /// The actions, which are looked up last because they may have to be resolved first.
     actions: Vec<Item>,
     /// Whether an SBOM names an action, which was looked up like a package.
@@ -120,12 +124,15 @@ impl ListSearch<'_> {
             return Ok(self.comparison.mark(Report::against_list(Vec::new(), Checked { listed, ..Checked::default() })));
         }
         self.check_actions(notes);
-        let Self { options, list, files, findings: Findings { mut rows, packages, pinned, .. }, comparison, .. } = self;
+        let Self { options, list, files, findings: Findings { mut rows, packages, pinned, other_versions, .. }, comparison, .. } = self;
         // Several files can include the same one.
         rows.sort_by(|a, b| (&a.file, a.line, &a.package).cmp(&(&b.file, b.line, &b.package)));
         rows.dedup();
         rows.extend(list.unread.iter().filter_map(|item| Row::outside(&item.file, &item.entry)).chain(left_out));
         notes.extend(list.notes.iter().cloned());
+        let more = other_versions.len().saturating_sub(OTHER_VERSIONS_SHOWN_MAX);
+        notes.extend(other_versions.into_iter().take(OTHER_VERSIONS_SHOWN_MAX));
+        notes.extend((more > 0).then(|| format!("the list also has other versions of {}", count(more, "more release"))));
         notes.push(NOT_SEARCHED.to_owned());
         let are_all_pinned = list.digests.iter().all(|(digest, _)| pinned.contains(digest));
         if let Some((_, origin)) = list.digests.first().filter(|_| !are_all_pinned) {
@@ -220,6 +227,7 @@ impl<'l> ListIndex<'l> {
                 let found: Findings = worker.join().expect("readers do not panic")?;
                 all.rows.extend(found.rows);
                 all.pinned.extend(found.pinned);
+                all.other_versions.extend(found.other_versions);
                 all.actions.extend(found.actions);
                 all.has_sbom_actions |= found.has_sbom_actions;
                 Ok(Findings { packages: all.packages + found.packages, ..all })
@@ -257,11 +265,21 @@ impl<'l> ListIndex<'l> {
             let pinned = pinned.map(|(digest, origin)| Row::listed(file, entry, format!("{origin} has its digest {digest}")));
             let rows = [pinned, self.row(file, entry), entry.addressed().and_then(|addressed| self.row(file, &addressed))];
             let row = rows.into_iter().flatten().rev().max_by_key(|row| row.outcome);
+            findings.other_versions.extend(row.is_none().then(|| self.other_version(entry)).flatten());
             findings.rows.extend(row.or_else(|| self.doubtful_entry(file, entry)));
         }
         if findings.rows.len() == earlier_rows {
             findings.rows.extend(self.incomplete_file(items));
         }
+    }
+
+    /// Says that the list has other versions of a package. A spreadsheet may have turned `1.10` into `1.1`, or the list may be incomplete.
+    fn other_version(&self, entry: &Entry) -> Option<String> {
+        let purl = entry.purl.as_ref().filter(|_| entry.source != Some(Source::Path))?;
+        let name = name_of(purl);
+        let listed: Vec<_> = self.names.get(&loose(&name))?.iter().copied().filter(|named| is_of(named, purl, &name)).collect();
+        let version = purl.version().filter(|_| !listed.is_empty())?;
+        Some(format!("you use {name} {version}, which is not listed, but {}", origins(&listed)))
     }
 
     /// The finding about a package, by its name. A folder of this machine is the user's own.
