@@ -132,6 +132,7 @@ runs:
         COMMENTS: ${{ steps.plan.outputs.comments }}
         BASE: ${{ steps.base.outputs.commit }}
         LACKS_BASE: ${{ steps.base.outputs.missing }}
+        UNFETCHED_BASE: ${{ steps.base.outputs.unfetched }}
         SANDBOX: ${{ steps.sandbox.outputs.sandbox }}
         QUORATE_RUNNING_ACTION: ${{ steps.plan.outputs.itself }}
         IS_PUBLIC: ${{ github.server_url == 'https://github.com' && github.event.repository.visibility == 'public' }}
@@ -153,6 +154,7 @@ runs:
         COMMENTS: ${{ steps.plan.outputs.comments }}
         BASE: ${{ steps.base.outputs.commit }}
         LACKS_BASE: ${{ steps.base.outputs.missing }}
+        UNFETCHED_BASE: ${{ steps.base.outputs.unfetched }}
         SANDBOX: ${{ steps.sandbox.outputs.sandbox }}
         QUORATE_RUNNING_ACTION: ${{ steps.plan.outputs.itself }}
         IS_PUBLIC: ${{ github.server_url == 'https://github.com' && github.event.repository.visibility == 'public' }}

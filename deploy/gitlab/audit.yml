@@ -124,6 +124,8 @@ quorate-audit:
           set -- "$@" --since "$commit"
         else
           echo "This job has no earlier commit to compare with, so all packages are audited."
+          # A change whose base could not be fetched may have added an old release, which would then only get a warning.
+          [ -z "$base" ] || export QUORATE_OLD_FINDINGS=block
           # The history shows how long a package has been pinned, which counts if its registry states no upload time.
           if [ "$(git rev-parse --is-shallow-repository 2>/dev/null)" = true ]; then
             git fetch --quiet --no-tags --no-recurse-submodules --unshallow origin "$(git rev-parse HEAD)" ||

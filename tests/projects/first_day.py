@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
-"""Scans the lock files of `first-day.json` with default settings, and counts the packages that fail or are held until accepted.
+"""Scans the lock files of `first-day.json` after `quorate init`, and counts the packages that fail or are held until accepted.
 
 The projects on which the rules were tuned are left out. Options that this script does not know are passed to `quorate scan`.
 A package is left out if a mirror or the time limit kept it from being inspected. Any other error counts against the scan.
-The exit code is 1 if more than 5 in 1,000 need a review.
+The exit code is 1 if more than 2 in 1,000 block. Warnings are counted separately, because they are no passes.
 """
 
 import argparse
@@ -15,7 +15,7 @@ from pathlib import Path
 
 from history import Json, git, is_benchmark_limit
 
-REVIEWS_PER_1000_MAX = 5
+BLOCKED_PER_1000_MAX = 2
 
 
 def scan(project: Json, options: argparse.Namespace, scan_options: list[str]) -> list[Json]:
@@ -27,23 +27,35 @@ def scan(project: Json, options: argparse.Namespace, scan_options: list[str]) ->
     lock_file = options.work / name / project["lockFile"]
     lock_file.parent.mkdir(parents=True, exist_ok=True)
     lock_file.write_bytes(git(mirror, "cat-file", "blob", f"{project['commit']}:{project['lockFile']}"))
-    command = [options.quorate, "scan", lock_file, "--format=json", f"--cache-dir={options.work / 'cache'}", *scan_options]
-    ended = subprocess.run(command, env={**os.environ, "GOSUMDB": "off"}, capture_output=True, text=True, check=False)
+    checkout = options.work / name
+    git(checkout, "init", "--quiet")
+    git(checkout, "add", project["lockFile"])
+    git(checkout, "-c", "user.name=Benchmark", "-c", "user.email=benchmark@example.com", "commit", "--allow-empty", "--message=Pin")
+    quorate, cache = options.quorate.absolute(), options.work.absolute() / "cache"
+    subprocess.run([quorate, "init", "--ci", "none"], cwd=checkout, stdout=subprocess.DEVNULL, check=True)
+    command = [quorate, "scan", "--format=json", f"--cache-dir={cache}", *scan_options]
+    ended = subprocess.run(command, cwd=checkout, env={**os.environ, "GOSUMDB": "off"}, capture_output=True, text=True, check=False)
     if not ended.stdout:
         sys.exit(ended.stderr)
     lock_file.with_name("report.json").write_text(ended.stdout)
     return [package for package in json.loads(ended.stdout)["packages"] if package["status"] != "skipped"]
 
 
-def needs_review(package: Json) -> bool:
+def is_blocked(package: Json) -> bool:
     return package["status"] in ("fail", "error") or (package["status"] == "hold" and not package.get("holdEnds"))
+
+
+def counts(packages: list[Json]) -> str:
+    warnings = sum(package["status"] == "warn" for package in packages)
+    waiting = sum(bool(package.get("holdEnds")) for package in packages)
+    return f"{sum(map(is_blocked, packages))} of {len(packages)} block, {warnings} have a warning, and {waiting} wait for a cooldown"
 
 
 def print_project(name: str, packages: list[Json], left_out: int) -> None:
     for package in packages:
         if package["status"] != "pass":
             print(f"    {package['status']} {package['package']}: {package['reason']!r}")
-    print(f"{name}: {sum(map(needs_review, packages))} of {len(packages)} need a review; {left_out} are left out", flush=True)
+    print(f"{name}: {counts(packages)}; {left_out} are left out", flush=True)
 
 
 def main() -> int:
@@ -59,9 +71,8 @@ def main() -> int:
             inspected = [package for package in packages if not is_benchmark_limit(package)]
             print_project(project["repository"], inspected, len(packages) - len(inspected))
             counted += inspected
-    reviews = sum(map(needs_review, counted))
-    is_met = bool(counted) and 1000 * reviews <= REVIEWS_PER_1000_MAX * len(counted)
-    print(f"{reviews} of {len(counted)} need a review. The goal, {REVIEWS_PER_1000_MAX} in 1,000, is {'met' if is_met else 'MISSED'}.")
+    is_met = bool(counted) and 1000 * sum(map(is_blocked, counted)) <= BLOCKED_PER_1000_MAX * len(counted)
+    print(f"{counts(counted)}. The goal, {BLOCKED_PER_1000_MAX} in 1,000, is {'met' if is_met else 'MISSED'}.")
     return 0 if is_met else 1
 
 

@@ -203,6 +203,11 @@ impl World {
         Pin { name, version, checksum }
     }
 
+    /// Leaves a package's releases so far out of its next listing. Their files are still served.
+    pub fn unlist(&mut self, name: &str) {
+        self.listed.remove(name);
+    }
+
     fn list(&mut self, name: &'static str, entry: Value) -> Vec<Value> {
         let entries = self.listed.entry(name).or_default();
         entries.push(entry);

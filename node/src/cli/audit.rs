@@ -45,7 +45,7 @@ use task::Task;
 /// The headings of the help, each with the names of its options. Any other option is listed first.
 const HEADINGS: [(&str, &str); 7] = [
     ("Selecting packages", "actions no-actions against mirror platform python all-files"),
-    ("Accepting findings", "allow-unknown allow-unverified min-age baseline accept-holds accept-all no-config"),
+    ("Accepting findings", "allow-unknown allow-unverified min-age baseline accept-holds accept-all old-findings no-config"),
     ("Speed and cache", "jobs time-limit all-history cache-limit cache-dir refresh again"),
     ("Attestations and policy", "pack policy results dir"),
     (

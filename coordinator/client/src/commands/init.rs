@@ -1,4 +1,4 @@
-//! `quorate init`: writes the settings and the CI workflow that check a project. It never changes an existing file.
+//! `quorate init`: writes the settings and the CI workflow that check a project. It changes no file that somebody has edited.
 
 mod origin;
 
@@ -42,28 +42,47 @@ enum Service {
     None,
 }
 
+/// The text of a new workflow, and the lines of `quorate.toml` that it needs.
+#[derive(Default)]
+struct Workflow {
+    text: String,
+    settings: String,
+}
+
 pub(crate) fn run(args: &Args) -> anyhow::Result<Answer> {
     let top = Path::new(".").join(git(&["rev-parse", "--show-cdup"]).unwrap_or_default());
     let origin = Origin::of_checkout(&Company::read(ProjectState::WorkingTree)?.git.hosts);
-    let has_assumed_port = origin.as_ref().is_some_and(Origin::has_assumed_port);
     let mut screen = String::from("Found these dependency files:\n");
     for file in quorate_projects::Search::new(std::slice::from_ref(&top), &[]).find()? {
         writeln!(screen, "  {}", visible(&file.path.strip_prefix(&top).unwrap_or(&file.path).to_string_lossy()))?;
     }
     let service = args.ci.unwrap_or_else(|| Service::detect(&top, origin.as_ref()));
-    let workflow = service.file(&top);
+    let mut path = service.file(&top);
+    let mut last_step = about_workflow(path.as_deref());
     // Both texts are made first, so that an error leaves nothing half done.
-    let mut settings = settings(origin.as_ref());
-    let mut text = String::new();
-    if let Some(path) = workflow.as_ref().filter(|path| !top.join(path).exists()) {
-        let origin = origin.context("the project has no remote `origin` on a git host: add one, or pass `--ci none`")?;
-        let (repository, commit) = origin.copy_of_quorate(args.from.as_deref())?;
-        text = service.workflow(&origin, &repository, &commit)?;
-        if service == Service::Github {
-            settings = own_action(&origin, &repository, path) + &settings;
+    let missing = path.as_deref().filter(|path| !top.join(path).exists());
+    let workflow = match missing.map(|path| service.new_workflow(origin.as_ref(), args.from.as_deref(), path)).transpose() {
+        // The settings are useful without a workflow, so this is an error only if the user has asked for one.
+        Err(error) if args.ci.is_none() && args.from.is_none() => {
+            (path, last_step) = (None, format!("No workflow was written, because {error}. Then run `quorate init` again."));
+            Workflow::default()
         }
+        workflow => workflow?.unwrap_or_default(),
+    };
+
+    let usual = settings(origin.as_ref());
+    let kept = fs::read_to_string(top.join(FILE)).ok();
+    let mut steps = vec![format!("If you have private packages or a registry proxy, list them in {FILE}.")];
+    if !workflow.settings.is_empty() && kept.as_ref() == Some(&usual) {
+        // An earlier run has written the file without a workflow.
+        fs::remove_file(top.join(FILE))?;
+    } else if let Some(kept) = kept {
+        let warning = format!("To be only warned about old findings, set `old = \"warn\"` under `[findings]` in {FILE}.");
+        steps.extend((!kept.contains("findings")).then_some(warning));
+        let lines: Vec<_> = workflow.settings.lines().filter(|line| !line.is_empty() && !line.starts_with('#')).collect();
+        steps.extend((!lines.is_empty()).then(|| format!("For the workflow, add these lines to {FILE}: `{}`.", lines.join("`, `"))));
     }
-    for (path, text) in [(PathBuf::from(FILE), settings)].into_iter().chain(workflow.clone().map(|path| (path, text))) {
+    for (path, text) in [(PathBuf::from(FILE), workflow.settings + &usual)].into_iter().chain(path.map(|path| (path, workflow.text))) {
         if top.join(&path).symlink_metadata().is_ok() {
             writeln!(screen, "\nKept {}, which exists already.", path.display())?;
             continue;
@@ -72,22 +91,25 @@ pub(crate) fn run(args: &Args) -> anyhow::Result<Answer> {
         writeln!(screen, "\nWrote {}:\n", path.display())?;
         text.lines().try_for_each(|line| writeln!(screen, "{}", format!("    {line}").trim_end()))?;
     }
-    let mut steps = vec![format!("If you have private packages or a registry proxy, list them in {FILE}.")];
-    if has_assumed_port {
+    if origin.as_ref().is_some_and(Origin::has_assumed_port) {
         steps.push("If your git host does not serve HTTPS on port 443, add its port in the new files.".into());
     }
-    steps.push("Run `quorate scan`, and commit the new files.".into());
-    steps.push(match workflow {
-        Some(path) if path.starts_with(".gitlab") => format!("Add `- local: {}` under `include:` in {GITLAB_FILE}.", path.display()),
-        Some(_) => "Make the job a required check of your default branch.".into(),
-        None => "No workflow was written. To get one, run `quorate init --ci github` or `--ci gitlab`.".into(),
-    });
+    steps.extend(["Run `quorate scan`, and commit the new files.".into(), last_step]);
     writeln!(screen, "\nNext steps:")?;
     for (number, step) in (1..).zip(steps) {
         // Only the steps are wrapped, because the files above must appear as they were written.
         writeln!(screen, "{}", wrap::for_stdout(&format!("  {number}. {step}")))?;
     }
     Ok(Answer { stdout: screen, notes: Vec::new(), exit: Exit::Met })
+}
+
+/// Returns the last step for a project whose workflow is at `path`.
+fn about_workflow(path: Option<&Path>) -> String {
+    match path {
+        Some(path) if path.starts_with(".gitlab") => format!("Add `- local: {}` under `include:` in {GITLAB_FILE}.", path.display()),
+        Some(_) => "Make the job a required check of your default branch.".into(),
+        None => "No workflow was written. To get one, run `quorate init --ci github` or `--ci gitlab`.".into(),
+    }
 }
 
 fn settings(origin: Option<&Origin>) -> String {
@@ -134,6 +156,14 @@ impl Service {
             }
             Self::None => None,
         }
+    }
+
+    /// Makes the workflow for the file at `path`. `from` names the copy of Quorate that it runs.
+    fn new_workflow(self, origin: Option<&Origin>, from: Option<&str>, path: &Path) -> anyhow::Result<Workflow> {
+        let origin = origin.context("the project has no remote `origin` on a git host: add one, or pass `--ci none`")?;
+        let (repository, commit) = origin.copy_of_quorate(from)?;
+        let settings = if self == Self::Github { own_action(origin, &repository, path) } else { String::new() };
+        Ok(Workflow { text: self.workflow(origin, &repository, &commit)?, settings })
     }
 
     fn workflow(self, origin: &Origin, repository: &str, commit: &str) -> anyhow::Result<String> {

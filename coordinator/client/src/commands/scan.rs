@@ -38,7 +38,7 @@ const COMMON: [&str; 9] = ["since", "rebuild", "require", "image", "against", "e
 /// The headings of the other options. Any option that is not listed here belongs to the last heading.
 const HEADINGS: [(&str, &[&str]); 6] = [
     ("Selecting packages", &["no_actions", "actions", "platform", "python", "all_files", "mirror", "installed"]),
-    ("Accepting findings", &["accept_holds", "accept_all", "baseline", "allow_unknown", "min_age", "no_config"]),
+    ("Accepting findings", &["accept_holds", "accept_all", "old_findings", "baseline", "allow_unknown", "min_age", "no_config"]),
     ("Using a network", &["policy", "no_server", "pack", "verdicts-only"]),
     ("Reports", &["report"]),
     ("Speed and cache", &["jobs", "time_limit", "cache_dir", "cache_limit", "refresh", "all_history"]),

@@ -19,7 +19,7 @@ const UNKNOWN_COMMIT: &str = "1111111111111111111111111111111111111111";
 /// Records each scan as `GITHUB_TOKEN|OTHER TOKENS|ARGUMENTS`. It writes the file `report` as its report, and exits with the code
 /// in the file `code`.
 const QUORATE: &str = r#"case "$*" in --version | *--help) exit ;; esac
-echo "$GITHUB_TOKEN|$GH_TOKEN$GH_ENTERPRISE_TOKEN$GITHUB_ENTERPRISE_TOKEN$JOB_TOKEN|$*" >>../scans
+echo "$GITHUB_TOKEN|$GH_TOKEN$GH_ENTERPRISE_TOKEN$GITHUB_ENTERPRISE_TOKEN$JOB_TOKEN|$*${QUORATE_OLD_FINDINGS:+ --old-findings=$QUORATE_OLD_FINDINGS}" >>../scans
 for argument; do case $argument in markdown=*) cp ../report "${argument#*=}" ;; esac; done
 exit "$(cat ../code)""#;
 
@@ -255,6 +255,23 @@ fn a_pull_request_without_its_base_is_scanned_with_the_default_settings() {
     for (base, expected) in [(UNKNOWN_COMMIT, [0, 1]), (head.as_str(), [1, 0]), ("", [0, 0])] {
         machine.runner().variable("CI_MERGE_REQUEST_DIFF_BASE_SHA", base).gitlab("deploy/gitlab/audit.yml", "quorate-audit", &[]);
         assert_eq!(options(), [expected], "{base}");
+    }
+}
+
+#[test]
+fn a_push_whose_base_cannot_be_fetched_blocks_old_findings() {
+    let machine = Machine::new();
+    for (base, expected) in [(UNKNOWN_COMMIT, 1), (machine.head().as_str(), 0), (&"0".repeat(40), 0)] {
+        let runner = machine.runner().context("github.event_name", "push").context("github.ref", "refs/heads/main");
+        runner.context("github.event.repository.default_branch", "main").context("github.event.before", base).action("deploy/github", &[]);
+        let runner = machine.runner().variable("CI_PIPELINE_SOURCE", "push").variable("CI_COMMIT_BEFORE_SHA", base);
+        runner.variable("CI_COMMIT_BRANCH", "main").variable("CI_DEFAULT_BRANCH", "main").gitlab(
+            "deploy/gitlab/audit.yml",
+            "quorate-audit",
+            &[],
+        );
+        let counts: Vec<_> = machine.scans().iter().map(|scan| scan.count("--old-findings=block")).collect();
+        assert_eq!(counts, [expected; 2], "{base}");
     }
 }
 

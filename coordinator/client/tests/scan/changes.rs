@@ -14,6 +14,7 @@ fn ordinary_upgrades_pass_without_a_build_and_a_hijacked_one_shows_its_line() {
 Of those that passed, 2 match their source.
 \
                         Skipped: 1 package that did not change since HEAD.
+This result holds for a locked installation, as with npm ci, uv sync --locked or cargo --locked.
 Scan passed.
 ";
         assert_eq!((code, table.as_str()), (Some(0), expected), "{lock:?}: {notes}");

@@ -131,3 +131,20 @@ fn a_pattern_in_a_list_does_not_clear_the_project() {
     let (code, table, notes) = scan(&world, &["--against=../list.txt"]);
     assert!(code == Some(3) && table.contains("`br*` is a pattern"), "{table}{notes}");
 }
+
+#[test]
+fn a_search_names_a_package_of_which_the_list_has_another_version_and_gives_each_finding_a_status() {
+    let (world, _) = World::upgraded(Lock::Npm);
+    world.write("bad.csv", "package,version\nalpha,1.0.9\nbravo,1.2.0\n");
+    let (code, report, notes) = scan(&world, &["--against=../bad.csv", "--format=json"]);
+    assert!(code == Some(1) && notes.contains("you use alpha 1.2.0, which is not listed, but ../bad.csv:2 has 1.0.9"), "{notes}");
+    assert_eq!(serde_json::from_str::<serde_json::Value>(&report).unwrap()["packages"][0]["status"], "fail");
+}
+
+#[test]
+fn a_missing_revision_gives_only_its_error() {
+    let (world, _) = World::upgraded(Lock::Npm);
+    world.write("project/quorate.toml", "[cooldown]\nchecked = '24h'\n");
+    let (code, _, notes) = scan(&world, &["--since=origin/main"]);
+    assert!(code == Some(2) && notes.contains("origin/main") && !notes.contains("note:"), "{notes}");
+}

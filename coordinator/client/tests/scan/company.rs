@@ -72,8 +72,10 @@ fn init_writes_the_files_for_the_project_s_host_and_overwrites_nothing() {
         let (world, _) = World::upgraded(Lock::Npm);
         let read = |path: &str| fs::read_to_string(world.path("project").join(path)).unwrap();
         git(&world, &format!("remote add origin {remote}"));
-        let (code, _, notes) = quorate(&world, &["init"]);
+        let (code, _, notes) = quorate(&world, &["init", "--ci=github"]);
         assert!(code == Some(2) && notes.contains("--from") && !world.path("project/quorate.toml").exists(), "{notes}");
+        let (code, screen, notes) = quorate(&world, &["init"]);
+        assert!(code == Some(0) && screen.contains("--from") && !world.path("project").join(workflow).exists(), "{screen}{notes}");
 
         let (code, screen, notes) = quorate(&world, &["init", &format!("--from=team/quorate@{COMMIT}")]);
         assert!(code == Some(0) && screen.contains("package-lock.json") && !screen.contains("hunter2"), "{screen}{notes}");

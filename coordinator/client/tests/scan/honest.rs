@@ -111,35 +111,6 @@ fn a_later_release_of_a_new_package_does_not_shorten_the_hold_of_its_first_one()
 }
 
 #[test]
-fn a_release_that_is_over_a_year_old_fails_without_the_advice_to_rotate_credentials() {
-    for (days, is_old) in [(400, true), (300, false)] {
-        let mut world = pinning(CODE);
-        world.tag("bravo", "1.1.0", CODE, days);
-        let pin = world.upload("bravo", "1.1.0", INJECTED, days);
-        world.pin(&[pin]);
-        let (code, screen, _) = scan(&world, &[]);
-        assert_eq!((code, screen.contains("packaging mistake"), screen.contains("rotate")), (Some(1), is_old, !is_old), "{screen}");
-    }
-}
-
-#[test]
-fn one_step_accepts_all_findings_of_the_report_that_was_reviewed() {
-    let (mut world, mut pins) = World::upgraded(Lock::Npm);
-    world.tag("alpha", "1.2.1", CODE, 2);
-    pins[0] = world.upload("alpha", "1.2.1", INJECTED, 2);
-    world.hijack(&mut pins);
-    let (_, screen, _) = scan(&world, &[]);
-    let option = screen.split_whitespace().find(|word| word.starts_with("--accept-all=")).unwrap_or_else(|| panic!("{screen}"));
-
-    world.pin(&pins[..1]);
-    let (code, _, notes) = scan(&world, &[option]);
-    assert!(code == Some(2) && notes.contains("nothing was accepted"), "{notes}");
-    world.pin(&pins);
-    assert_eq!(scan(&world, &[option]).0, Some(0));
-    assert_eq!(scan(&world, &[]).0, Some(0));
-}
-
-#[test]
 fn a_release_without_a_tag_passes_if_only_its_type_declarations_are_generated() {
     for (path, expected) in [("dist/index.d.ts", "pass"), ("dist/index.js", "hold")] {
         let mut world = World::new(Lock::Npm);

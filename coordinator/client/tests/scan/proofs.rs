@@ -351,9 +351,9 @@ fn a_package_does_not_pass_while_one_of_its_files_cannot_be_downloaded() {
 }
 
 #[test]
-fn a_late_wheel_that_replaces_one_with_other_code_is_a_strong_signal() {
-    let world = with_second_wheel("1-py3-none-any", &CODE.replace('\n', "\r\n"), 3);
+fn a_late_wheel_is_a_weak_signal_if_its_commit_has_all_its_code() {
+    let world = with_second_wheel("1-py3-none-any", CODE, 1);
     let (code, report, notes) = scan(&world, &["--format=json"]);
     let report: Value = serde_json::from_str(&report).unwrap();
-    assert_eq!((code, signals(&report["packages"][0])), (Some(3), vec!["late-file strong".to_owned()]), "{report}{notes}");
+    assert_eq!((code, signals(&report["packages"][0])), (Some(3), vec!["irregular-upload weak".to_owned()]), "{report}{notes}");
 }

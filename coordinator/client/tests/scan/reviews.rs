@@ -36,6 +36,7 @@ fn a_failed_upgrade_starts_with_the_decision_and_ends_with_the_result() {
         "2 upgrades: 1 failed, 1 passed.",
         "Of those that passed, 1 matches its source.",
         "Skipped: 1 package that did not change since HEAD.",
+        "This result holds for a locked installation, as with npm ci, uv sync --locked or cargo --locked.",
         "Scan failed.",
     ];
     assert_eq!((code, lines), (Some(1), expected.to_vec()), "{notes}");

@@ -40,6 +40,13 @@ pub fn read_at(revision: &str, path: &Path) -> Result<Option<Vec<u8>>, Error> {
     }
 }
 
+/// Fails if the checkout of the current directory lacks the revision.
+pub fn check_revision(revision: &str) -> Result<(), Error> {
+    read_at(revision, Path::new(crate::settings::FILE))
+        .map(drop)
+        .or_else(|error| if let Error::Git(_) = error { Err(error) } else { Ok(()) })
+}
+
 /// Returns the committer time of the first commit in which a line of the dependency file contains `text`, or `None` if it is unknown.
 ///
 /// The history of `revision` is searched, or that of `HEAD` if there is no revision. Nothing is fetched, so a shallow or partial clone

@@ -53,7 +53,7 @@ pub use cargo::CargoChange;
 pub use changes::{Changes, EarlierVersions, changes};
 pub use exclusion::Exclusion;
 pub use git::GitError;
-pub use history::{first_pinned, read_at};
+pub use history::{check_revision, first_pinned, read_at};
 pub use search::{Search, SearchError, find};
 use sparse::Sparse;
 pub use vendored::{Vendored, named_by_file};

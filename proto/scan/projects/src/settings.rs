@@ -23,6 +23,7 @@ pub const FILE: &str = "quorate.toml";
 struct Keys {
     cooldown: IgnoredAny,
     signals: IgnoredAny,
+    findings: IgnoredAny,
     private: IgnoredAny,
     git: IgnoredAny,
     registries: IgnoredAny,

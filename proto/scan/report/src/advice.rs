@@ -27,6 +27,8 @@ pub enum Decision {
     Skipped,
     /// The release may be installed.
     Pass,
+    /// The release has an old finding, about which the project's settings only warn. Only a scan gives this decision.
+    Warn,
     /// The release could not be checked.
     #[default]
     Error,
@@ -90,6 +92,7 @@ impl Decision {
         match self {
             Self::Skipped => "SKIP",
             Self::Pass => "PASS",
+            Self::Warn => "WARN",
             Self::Error => "ERROR",
             Self::Hold => "HOLD",
             Self::Fail => "FAIL",
@@ -101,6 +104,7 @@ impl Decision {
         match self {
             Self::Skipped => "Skipped",
             Self::Pass => "Pass",
+            Self::Warn => "Warning",
             Self::Error => "Error",
             Self::Hold => "Hold",
             Self::Fail => "Fail",
@@ -112,6 +116,7 @@ impl Decision {
         match self {
             Self::Skipped => "skipped",
             Self::Pass => "pass",
+            Self::Warn => "warn",
             Self::Error => "error",
             Self::Hold => "hold",
             Self::Fail => "fail",
@@ -123,14 +128,14 @@ impl Decision {
         match self {
             Self::Skipped => Tone::Faint,
             Self::Pass => Tone::Good,
-            Self::Hold => Tone::Unsure,
+            Self::Warn | Self::Hold => Tone::Unsure,
             Self::Error | Self::Fail => Tone::Bad,
         }
     }
 
     /// Returns whether the decision makes a scan or an audit exit with another code than 0.
     pub fn stops(self) -> bool {
-        self > Self::Pass
+        self > Self::Warn
     }
 }
 

@@ -56,6 +56,12 @@ pub struct Assessment {
     /// When the package's hold ends. `None` if it is not on hold, or if time alone does not end the hold.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub hold_ends: Option<Timestamp>,
+    /// Whether the project already uses the release, and its finding is so old that a packaging mistake is the likely cause.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub old_finding: bool,
+    /// Whether the finding may be a fresh hijack, so that no command accepts it together with others.
+    #[serde(skip)]
+    pub is_young_finding: bool,
     /// The version that `files` are compared with: the one that the project had pinned, or else the previous release.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub base: Option<String>,

@@ -123,6 +123,14 @@ struct Json<'a, P> {
     images: &'a [ImageSummary],
 }
 
+/// The JSON of one package in a report without assessments.
+#[derive(Serialize)]
+struct RowWithStatus<'a> {
+    #[serde(flatten)]
+    row: &'a Row,
+    status: Decision,
+}
+
 /// What was compared with a list. Only the findings have rows.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Checked {
@@ -275,13 +283,17 @@ impl Report {
             Format::Human if self.checked.is_some() => self.search_for_terminal(paint),
             Format::Human => self.verdicts_for_terminal(paint),
             Format::Json if is_scan => json_line(&Json { report: self, packages: &self.scanned(), images: &[] }),
-            Format::Json => json_line(&Json { report: self, packages: &self.packages, images: &self.images }),
+            Format::Json => json_line(&Json { report: self, packages: &self.rows_with_status(), images: &self.images }),
             Format::Markdown if is_scan => self.scan_as_markdown(),
             Format::Sarif => json_line(&self.sarif()),
             Format::Junit => self.junit(),
             Format::Markdown => self.markdown(),
             Format::Csv => self.csv(),
         }
+    }
+
+    fn rows_with_status(&self) -> Vec<RowWithStatus<'_>> {
+        self.packages.iter().zip(&self.failing).map(|(row, fails)| RowWithStatus { row, status: row.decision(*fails) }).collect()
     }
 
     /// Returns each row with the reference to its action, if it is an action in the report of a scan.

@@ -21,6 +21,7 @@ pub(crate) mod publishers;
 pub mod rebuilds;
 mod split_packages;
 mod store;
+pub(crate) mod tenure;
 pub(crate) mod upgrades;
 pub mod verdicts;
 

@@ -6,10 +6,11 @@
 //! 2. It adds the reasons that [`RULES`] find in the other facts. The last rule holds a package that would pass without a [`Proof`].
 //! 3. It asks `quorate_tally::passage::decide_passage` whether the package must wait. That function holds a risk signal or unchecked
 //!    changes until their cooldown ends, and a trust downgrade at any age. The gate asks it too, so both agree.
-//! 4. It lets the package pass if somebody has accepted exactly this finding.
+//! 4. It lets the package pass if somebody has accepted exactly this finding, and only warns about an old one if the settings say so.
 //!
 //! SPEC decision: The order of precedence.
 
+mod age;
 #[cfg(test)]
 mod tests;
 
@@ -29,8 +30,10 @@ use crate::collect::package::{PackageFacts, PinnedChecksum};
 use crate::collect::proof::{self, Checked, Proof};
 use crate::select::actions::Problem;
 use crate::settings::accepted::{Acceptance, Accepted};
+use crate::settings::file::OldFindings;
 use crate::settings::options::Mode;
 use crate::work::failure::{Cause, Failure};
+pub(crate) use age::FindingAge;
 
 /// A rule returns a further reason, given the facts and the result so far.
 type Rule = fn(&PackageFacts<'_>, &PackageResult, &Criteria<'_>) -> Option<Reason>;
@@ -57,6 +60,7 @@ pub(crate) struct Criteria<'a> {
     pub(crate) mode: Mode,
     /// Whether `--since` was given.
     pub(crate) is_of_change: bool,
+    pub(crate) old_findings: OldFindings,
     /// The cooldowns, and the options that let packages pass without a verification.
     pub(crate) tolerance: Tolerance<'a>,
     pub(crate) accepted: &'a Accepted,
@@ -74,6 +78,8 @@ pub(crate) struct Decided<'a> {
     pub(crate) acceptance: Option<Acceptance>,
     /// Whether `--require rebuilt` was given, and the package is not verified.
     pub(crate) lacks_rebuild: bool,
+    /// The age of the finding, unless the package has none or somebody has accepted it.
+    pub(crate) finding_age: Option<FindingAge>,
 }
 
 /// Decides about a package.
@@ -108,7 +114,9 @@ pub(crate) fn decide<'a>(facts: &'a PackageFacts<'a>, criteria: &Criteria<'_>) -
     }
 
     let is_excused = result.accepted_by.is_some() || result.passage.as_ref().is_some_and(Passage::passes_as_unknown);
+    let finding_age = FindingAge::of(facts, &result, criteria).filter(|_| !is_excused);
     let decision = match (result.outcome(), result.state()) {
+        _ if finding_age == Some(FindingAge::Old) && criteria.old_findings == OldFindings::Warn => Decision::Warn,
         (Outcome::Violated, _) if !is_excused => Decision::Fail,
         (Outcome::NotEnoughEvidence, RowState::NotLookedAt | RowState::NotRead | RowState::Unknown) if !is_excused => Decision::Error,
         (Outcome::NotEnoughEvidence, _) if !is_excused => Decision::Hold,
@@ -116,7 +124,7 @@ pub(crate) fn decide<'a>(facts: &'a PackageFacts<'a>, criteria: &Criteria<'_>) -
         // `missing_proof` has let the package through, or the user has excused it: by an acceptance, an option or its age.
         (Outcome::Met | Outcome::Warning | Outcome::NotEnoughEvidence | Outcome::Violated, _) => Decision::Pass,
     };
-    Decided { facts, decision, proof: proof_of(facts, &result), result, acceptance, lacks_rebuild }
+    Decided { facts, decision, proof: proof_of(facts, &result), result, acceptance, lacks_rebuild, finding_age }
 }
 
 impl Decided<'_> {

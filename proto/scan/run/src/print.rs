@@ -12,7 +12,8 @@ mod sentences;
 use std::path::Path;
 
 use quorate_proto::Digest;
-use quorate_report::{Report, Row};
+use quorate_report::advice::Decision;
+use quorate_report::{Outcome, Report, Row};
 
 use crate::collect::EvidenceStore;
 use crate::decide::Decided;
@@ -51,5 +52,6 @@ pub(crate) fn of_checks(
 
 fn row(decided: &Decided<'_>) -> Row {
     let facts = decided.facts;
-    Row { before: facts.before.clone(), ..decided.result.row(&facts.item.file, facts.entry()) }
+    let row = decided.result.row(&facts.item.file, facts.entry());
+    Row { before: facts.before.clone(), outcome: if decided.decision == Decision::Warn { Outcome::Warning } else { row.outcome }, ..row }
 }

@@ -2,6 +2,7 @@
 
 mod rebuild_choice;
 
+use std::cell::LazyCell;
 use std::path::PathBuf;
 use std::sync::Arc;
 
@@ -9,6 +10,7 @@ use anyhow::Context as _;
 use futures::future::LocalBoxFuture;
 use quorate_inspect::Services;
 use quorate_inspect::registry::go::GoEnvSource;
+use quorate_lockfile::project::Item;
 use quorate_manual::say;
 use quorate_report::Report;
 use quorate_report::advice::findings_id;
@@ -19,9 +21,10 @@ use crate::collect::known::KnownProject;
 use crate::collect::network::lookup::NetworkLookup;
 use crate::collect::package::PackageFacts;
 use crate::collect::rebuilds::{RebuildRequest, Rebuilder};
+use crate::collect::tenure::Tenure;
 use crate::collect::verdicts::VerdictSource;
 use crate::collect::{EvidenceStore, moved_actions};
-use crate::decide::{Criteria, Decided, decide};
+use crate::decide::{Criteria, Decided, FindingAge, decide};
 use crate::print;
 use crate::select::project::Project;
 use crate::select::{self, Start};
@@ -188,14 +191,22 @@ async fn by_checks(
     Ok(print::of_checks(&decided, &store, options.audit.baseline.as_deref(), policy_of_rebuilds))
 }
 
-/// Returns the facts about each package. The project's history is slow to search, so only held packages get their first pin.
+/// Returns the facts about each package. The project's history is slow to search, so it is read only where it can change a decision.
 fn facts<'a>(store: &EvidenceStore<'a>) -> Vec<PackageFacts<'a>> {
     let project = &store.known.project;
     let criteria = criteria(project, &project.accepted);
+    let uncommitted = LazyCell::new(|| project.standards.uncommitted_entries());
+    let is_committed =
+        |item: &Item| uncommitted.as_ref().is_some_and(|entries| !entries.contains(&(item.file.clone(), item.entry.purl.clone())));
     let of_item = |item| {
         let mut facts = store.facts(item);
-        if decide(&facts, &criteria).hold_ends().is_some() {
+        let decided = decide(&facts, &criteria);
+        let (is_waiting, finding_age) = (decided.hold_ends().is_some(), decided.finding_age);
+        if is_waiting {
             facts.start_cooldown_at_first_pin(project);
+        }
+        if finding_age == Some(FindingAge::Uncommitted) && is_committed(item) {
+            facts.tenure = Tenure::Committed;
         }
         facts
     };
@@ -210,7 +221,14 @@ fn decide_all<'a>(packages: &'a [PackageFacts<'a>], project: &Project, accepted:
 fn criteria<'a>(project: &'a Project, accepted: &'a Accepted) -> Criteria<'a> {
     let standards = &project.standards;
     let is_of_change = standards.since().is_some();
-    Criteria { mode: standards.mode, is_of_change, tolerance: standards.tolerance(), accepted, baseline: &project.baseline }
+    Criteria {
+        mode: standards.mode,
+        is_of_change,
+        old_findings: standards.old_findings,
+        tolerance: standards.tolerance(),
+        accepted,
+        baseline: &project.baseline,
+    }
 }
 
 /// Adds the findings that `--accept-all` or `--accept-holds` chooses to `.quorate-accepted`, and returns the new list.
@@ -218,7 +236,8 @@ fn accept(decided: &[Decided<'_>], invocation: Invocation<'_>) -> anyhow::Result
     let Some(reviewed) = &invocation.options.accept_all else {
         return Accepted::with_new(decided.iter().filter(|one| one.hold_ends().is_some()).filter_map(|one| one.acceptance.clone()), "hold");
     };
-    let lines: Vec<_> = decided.iter().filter(|one| one.decision.stops()).filter_map(|one| one.acceptance.clone()).collect();
+    let chosen = decided.iter().filter(|one| one.decision.stops() && one.finding_age != Some(FindingAge::Young));
+    let lines: Vec<_> = chosen.filter_map(|one| one.acceptance.clone()).collect();
     anyhow::ensure!(
         findings_id(lines.iter().map(|line| line.command(invocation.mode.command()))) == *reviewed,
         "nothing was accepted, because the findings differ from those of the reviewed report: scan again, and review the new report"

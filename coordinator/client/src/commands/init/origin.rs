@@ -49,7 +49,7 @@ impl Origin {
         let commit = commit.map(str::to_owned).or_else(|| self.newest_commit(repository)).with_context(|| {
             format!(
                 "the workflow needs a copy of Quorate's repository, and {repository} could not be read on the host of `origin`: push a copy there, \
-                 name yours with `--from OWNER/NAME@COMMIT`, or pass `--ci none`"
+                 or name yours with `--from OWNER/NAME@COMMIT`"
             )
         })?;
         let is_hash = [40, 64].contains(&commit.len()) && commit.bytes().all(|byte| byte.is_ascii_hexdigit());

@@ -82,6 +82,29 @@ fn a_commit_on_no_branch_is_held_until_somebody_accepts_it() {
 }
 
 #[test]
+fn a_commit_on_no_branch_must_not_change_the_bundle_that_the_branch_has() {
+    let project = WorkflowProject::default();
+    let action = project.host.bundled("acme/greet");
+    action.publish("v1.1.0", &action.fork_commit());
+    project.uses(&[&pinned(&action, "v1.1.0")]);
+    project.commit(400);
+    assert!(signals(&project).contains(&"off-branch downgrade".to_owned()), "{:?}", signals(&project));
+}
+
+#[test]
+fn a_version_comment_with_a_prefix_is_checked() {
+    let project = WorkflowProject::default();
+    let action = project.host.plain("acme/plain");
+    let commit = action.release("v1.1.0");
+    action.tag("save/v2.0.0", &commit);
+    action.tag("save/v2.1.0", &action.commit(&[]));
+    for (comment, code) in [("save/v2.0.0", 0), ("release/v1.1.0", 0), ("save/v2.1.0", 3), ("save-v9.0.0", 3)] {
+        project.uses(&[&format!("acme/plain@{commit} # {comment}")]);
+        assert_eq!(screen(&project, &[], code).contains("The comment says"), code == 3, "{comment}");
+    }
+}
+
+#[test]
 fn a_tag_with_a_prefix_may_move_only_like_any_other() {
     let project = WorkflowProject::default();
     let action = project.host.plain("acme/plain");

@@ -74,12 +74,20 @@ impl Report {
     }
 }
 
+/// Returns the sentence above the entries of `number` old findings.
+fn old_findings_heading(number: usize) -> String {
+    format!(
+        "Likely packaging mistakes: {} that the project already uses, and that nobody has withdrawn for over 14 days",
+        count(number, "release")
+    )
+}
+
 impl Scanned<'_> {
     /// Returns the first word of the package's entry, or `None` if the package needs no entry of its own.
     fn label(self) -> Option<&'static str> {
         let has_warning = self.assessment.signals.iter().any(|signal| signal.strength == SignalStrength::Warning);
         match self.status {
-            Decision::Fail | Decision::Hold | Decision::Error => Some(self.status.label()),
+            Decision::Fail | Decision::Hold | Decision::Error | Decision::Warn => Some(self.status.label()),
             Decision::Pass if self.assessment.newly_accepted_in.is_some() => Some("WARN"),
             Decision::Pass if self.row.is_accepted && !self.assessment.explanation.is_empty() => Some("WARN"),
             Decision::Pass if has_warning || self.row.outcome == Outcome::NotEnoughEvidence => Some("WARN"),

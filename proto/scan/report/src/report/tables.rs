@@ -23,7 +23,7 @@ impl Report {
             let reason = markup(&row.reason_with_advice());
             if *fails {
                 let _ = write!(text, "<failure type=\"{}\">{reason}{}</failure>", row.state, row.source_suffix());
-            } else if row.outcome == Outcome::NotEnoughEvidence || row.is_accepted {
+            } else if row.outcome == Outcome::NotEnoughEvidence || row.is_accepted || row.is_warned_finding() {
                 let _ = write!(text, "<skipped message=\"allowed: {reason}\"/>");
             } else if row.is(RowState::NotInstalled) {
                 text.push_str("<skipped message=\"not installed on the target\"/>");

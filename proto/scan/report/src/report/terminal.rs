@@ -23,7 +23,7 @@ impl Report {
         let mut text = String::new();
         for row in self.findings() {
             let lead = if row.is(RowState::Listed) { "It is on the list" } else { "Check this by hand" };
-            text += &entry(row, decision(row, row.outcome >= Outcome::NotEnoughEvidence), &[explanation(lead, row)], paint);
+            text += &entry(row, row.decision(row.outcome >= Outcome::NotEnoughEvidence), &[explanation(lead, row)], paint);
         }
         let _ = writeln!(text, "{}{}.", self.files(), self.summary());
         text + &self.conclusion("Remove each listed release.", paint)
@@ -34,7 +34,7 @@ impl Report {
         let mut plain_entries = PlainEntries::default();
         for (row, &fails) in self.packages.iter().zip(&self.failing).filter(|(row, _)| row.is_trouble() || row.is_accepted) {
             let is_finding = row.outcome == Outcome::Violated || row.is_held || row.is_accepted || row.is(RowState::NotLookedAt);
-            let decision = decision(row, fails);
+            let decision = row.decision(fails);
             if is_finding || !row.details.may_pass_as_unknown() || plain_entries.admit(decision, label(decision), &row.state) {
                 text += &entry(row, decision, &verdict_lines(row), paint);
             }
@@ -89,16 +89,6 @@ impl Report {
             _ => (Tone::Head, "Scan failed.".to_owned()),
         };
         paint.tone(tone, &words) + "\n"
-    }
-}
-
-/// Returns the decision about a row. `fails` says whether the row makes the command fail.
-fn decision(row: &Row, fails: bool) -> Decision {
-    match row.outcome {
-        _ if !fails => Decision::Pass,
-        Outcome::Violated => Decision::Fail,
-        _ if row.is(RowState::NotRead) => Decision::Error,
-        _ => Decision::Hold,
     }
 }
 

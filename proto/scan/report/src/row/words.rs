@@ -4,6 +4,7 @@ use quorate_proto::track_record::Weight;
 use quorate_tally::State;
 
 use super::{Outcome, Row};
+use crate::advice::Decision;
 use crate::state::RowState;
 use crate::status::{Status, weight_in_words};
 use crate::text::plain;
@@ -24,15 +25,31 @@ impl Row {
         })
     }
 
+    /// Returns the decision in a report without assessments. `fails` says whether the row makes the command fail.
+    pub(crate) fn decision(&self, fails: bool) -> Decision {
+        match self.outcome {
+            _ if !fails && (self.is(RowState::NotInstalled) || self.is(RowState::Path)) => Decision::Skipped,
+            _ if !fails => Decision::Pass,
+            Outcome::Violated => Decision::Fail,
+            _ if self.is(RowState::NotRead) => Decision::Error,
+            _ => Decision::Hold,
+        }
+    }
+
     /// Returns whether a report must list the row: it does not pass, or passes with a remark.
     pub(crate) fn is_trouble(&self) -> bool {
         match self.outcome {
             Outcome::Met => self.details.caveat.is_some() || self.instead.is_some(),
             Outcome::Ignored => false,
             // A package that a source comparison passes by its age needs no remark.
-            Outcome::Warning => self.look.is_none(),
+            Outcome::Warning => self.look.is_none() || self.is_warned_finding(),
             Outcome::NotEnoughEvidence | Outcome::Violated => true,
         }
+    }
+
+    /// Returns whether the row has an old finding about which the settings only warn.
+    pub(crate) fn is_warned_finding(&self) -> bool {
+        self.outcome == Outcome::Warning && (self.is_held || self.is(RowState::Verdict(State::Suspect)))
     }
 
     /// The status with its most telling detail: `suspect (critical)`, `waiting (risk signal)`, `not verified (unknown)`.

@@ -19,6 +19,7 @@ use super::known::KnownProject;
 use super::malware::Malware;
 use super::network::Flag;
 use super::publishers::{ImportEffect, Imported};
+use super::tenure::{self, Tenure};
 use super::{action_clock, pins};
 use crate::select::actions::Problem;
 use crate::select::project::Project;
@@ -53,6 +54,9 @@ pub(crate) struct PackageFacts<'a> {
     /// The age to which the `--min-age` of an audit applies.
     pub(crate) age: FileAge,
     pub(crate) cooldown: Option<CooldownFacts>,
+    pub(crate) tenure: Tenure,
+    /// Whether a rebuild, a network or a trusted publisher has a finding about the files.
+    pub(crate) has_outside_finding: bool,
     /// The commits since the version that the project had pinned, if a report shows them.
     pub(crate) commits: Option<Commits>,
 }
@@ -110,6 +114,8 @@ impl<'a> PackageFacts<'a> {
             has_other_commit: false,
             age: FileAge::NotConsidered,
             cooldown: None,
+            tenure: Tenure::Young,
+            has_outside_finding: false,
             commits: None,
         }
     }
@@ -151,6 +157,8 @@ impl<'a> PackageFacts<'a> {
             // An upload time in a lock file must not let a package pass of which no file was checked.
             age: if files.is_empty() { FileAge::NotConsidered } else { published.into() },
             cooldown: files.iter().map(cooldown_of).reduce(CooldownFacts::and).or_else(|| cooldown_of_image(entry, sources)),
+            tenure: Tenure::of(entry, &files, sources.known),
+            has_outside_finding: facts.imported.objection().is_some() || tenure::has_outside_finding(&files, sources.known),
             files,
             ..facts
         }

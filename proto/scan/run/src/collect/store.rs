@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use quorate_lockfile::project::Item;
 use quorate_manual::say;
+use quorate_proto::PackageType;
 use quorate_report::{OsvCheck, TrustCheck};
 
 use super::commits;
@@ -20,6 +21,9 @@ use super::{split_packages, upgrades};
 use crate::select::project::Packages;
 use crate::settings::options::Invocation;
 use crate::work::workspace::Workspace;
+
+/// The number of Maven artifacts from which a scan warns that the registry may block it.
+const MAVEN_ARTIFACTS_MIN: usize = 25;
 
 /// All evidence that has been collected about a project's packages so far.
 pub(crate) struct EvidenceStore<'a> {
@@ -52,7 +56,14 @@ impl<'a> EvidenceStore<'a> {
         let project = &self.known.project;
         let cache = &self.workspace.cache;
         let fact_cache = Arc::new(FactCache::open(cache, project, invocation.sources)?);
-        let comparing = comparisons::compare(self.packages_to_check(), self.known, &fact_cache, self.workspace, invocation.options);
+        let packages = self.packages_to_check();
+        if let artifacts @ MAVEN_ARTIFACTS_MIN.. = packages.keys().filter(|package| package.kind() == Some(PackageType::Maven)).count() {
+            say!(
+                "note: a first scan of {artifacts} Maven artifacts takes about 20 requests for each. Maven Central may block your address \
+                 for that, so use a repository manager as the mirror in Maven's settings.xml, if you have not done so"
+            );
+        }
+        let comparing = comparisons::compare(packages, self.known, &fact_cache, self.workspace, invocation.options);
         let importing = Imported::of(&project.standards.trust, &project.advice, project.packages().into_keys().collect(), cache);
         let (compared, malware, imported) =
             tokio::try_join!(Box::pin(comparing), Box::pin(Malware::of(invocation, project.packages())), Box::pin(importing))?;

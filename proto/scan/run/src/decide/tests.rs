@@ -154,8 +154,14 @@ fn decision_about(facts: &[Fact]) -> (Decision, &'static str) {
     let tolerance = Tolerance::of_check(&rules, published().plus(if facts.contains(&Old) { DAY * 30 } else { DAY / 24 }));
     let tolerance = tolerance.with_cooldowns(&cooldowns).holding_too_different();
     let tolerance = if facts.contains(&AllowUnknown) { tolerance.allowing_unknown() } else { tolerance };
-    let criteria =
-        Criteria { mode: Mode::Scan, is_of_change: false, tolerance, accepted: &Accepted::default(), baseline: &Baseline::default() };
+    let criteria = Criteria {
+        mode: Mode::Scan,
+        is_of_change: false,
+        old_findings: OldFindings::Block,
+        tolerance,
+        accepted: &Accepted::default(),
+        baseline: &Baseline::default(),
+    };
 
     let first = decide(&package, &criteria);
     let accepted = Accepted(first.acceptance.into_iter().filter(|_| facts.contains(&Reviewed)).collect());

@@ -9,7 +9,7 @@ use quorate_tally::State;
 
 use super::{files, next_steps, sentences};
 use crate::collect::findings::CheckedFile;
-use crate::decide::Decided;
+use crate::decide::{Decided, FindingAge};
 use crate::select::project::Project;
 use crate::settings::accepted::{self, Acceptance};
 
@@ -46,6 +46,8 @@ pub(super) fn of(decided: &Decided<'_>, project: &Project, baseline: Option<&Pat
     assessment.newly_accepted_in = newly_accepted_in(decided, project, baseline);
     assessment.failed_host = failed_host(decided);
     let may_be_hijack = |line: &&Acceptance| decided.decision == Decision::Fail || (decided.decision.stops() && line.is_suspect());
+    assessment.old_finding = decided.finding_age == Some(FindingAge::Old);
+    assessment.is_young_finding = decided.finding_age == Some(FindingAge::Young);
     assessment.finding_id = decided.acceptance.as_ref().filter(may_be_hijack).map(Acceptance::quoted);
 
     if has_open_finding {

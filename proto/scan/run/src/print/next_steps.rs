@@ -1,7 +1,5 @@
 //! The sentences that say what to do about a package that fails or is held.
 
-use std::time::Duration;
-
 use quorate_proto::account::Account;
 use quorate_proto::result::{NotAttemptedReason, Outcome as Built};
 use quorate_proto::track_record::Weight;
@@ -11,17 +9,16 @@ use quorate_tally::State;
 use quorate_tally::conclusion::Caveat;
 use quorate_tally::passage::{Clause, Passage};
 
-use crate::clock::age;
-use crate::collect::findings::{CheckedFile, Evidence, Method, is_against};
-use crate::decide::Decided;
+use crate::collect::findings::{CheckedFile, Evidence, Method};
+use crate::decide::{Decided, FindingAge};
 use crate::settings::accepted::Acceptance;
 use crate::work::failure::Failure;
 
-/// After this time, somebody would probably have noticed a hijack and removed the release.
-const LONG_PUBLIC: Duration = Duration::from_hours(365 * 24);
-
 /// Says what to do about a finding, and when its hold ends. `change` has the arguments that select the scanned change.
 pub(super) fn advice(decided: &Decided<'_>, file: Option<&CheckedFile>, change: Option<&str>) -> Vec<Prose> {
+    if matches!(decided.finding_age, Some(FindingAge::Old | FindingAge::LikelyMistake)) {
+        return vec![of_old_finding(decided)];
+    }
     let clause = decided.clause();
     let is_failure = decided.result.outcome() == Outcome::Violated;
     let mut steps = if is_failure { of_failure(decided, clause) } else { Vec::from_iter(of_hold(decided, file).map(Prose::new)) };
@@ -34,8 +31,18 @@ pub(super) fn advice(decided: &Decided<'_>, file: Option<&CheckedFile>, change: 
     if !is_failure && (clause == Some(Clause::Unchecked) || decided.lacks_rebuild) && file.is_some_and(could_be_rebuilt) {
         steps.push(rescan("To check the files now", "--rebuild", change));
     }
+    if decided.finding_age == Some(FindingAge::Uncommitted) {
+        steps.push(Prose::new("The release is old, but it counts as a change, because git has no commit with its entry in the lock file."));
+    }
     steps.extend(decided.result.instead.iter().map(|instead| Prose::default().quoting(instead.advice())));
     steps
+}
+
+/// Somebody would probably have noticed a hijack by now, so this advice does not send users to rotate their credentials.
+fn of_old_finding(decided: &Decided<'_>) -> Prose {
+    let published = decided.facts.files.iter().filter_map(|file| file.conclusion.published).max();
+    let since = published.map(|time| format!(" since {:.10}", time.to_string())).unwrap_or_default();
+    Prose::new(format!("It has been public{since}, so a packaging mistake is the likely cause. Review the differences to be sure."))
 }
 
 /// Says how to scan the same packages again with more `options`.
@@ -51,13 +58,6 @@ fn of_failure(decided: &Decided<'_>, clause: Option<Clause>) -> Vec<Prose> {
     let record = decided.facts.malware.first();
     if record.is_none() && clause == Some(Clause::TooYoung) {
         return vec![Prose::new("Wait until the release is as old as --min-age requires.")];
-    }
-    let is_old = |file: &CheckedFile| file.conclusion.published.is_some_and(|published| age(published) > LONG_PUBLIC);
-    let mut flagged = decided.facts.files.iter().filter(|file| is_against(&file.conclusion)).peekable();
-    if record.is_none() && state == RowState::Verdict(State::Suspect) && flagged.peek().is_some() && flagged.all(is_old) {
-        return vec![Prose::new(
-            "The release has been public for over a year, so a packaging mistake is the likely cause. Review the differences before you install it.",
-        )];
     }
     let (avoid, rotate, report) = if decided.facts.is_action() {
         (

@@ -7,6 +7,7 @@ use quorate_proto::Purl;
 use quorate_proto::result::Outcome as Built;
 use quorate_proto::track_record::Weight;
 use quorate_report::Outcome;
+use quorate_report::advice::Decision;
 use quorate_report::text::count;
 
 use super::Rebuilds;
@@ -53,6 +54,9 @@ fn packages<'a>(decided: &[Decided<'a>], is_wanted: impl Fn(&Decided<'a>) -> boo
 /// Returns whether a rebuild could clear a package that does not pass, or could find a payload in the unchecked changes of an upgrade
 /// or in an action that is not pinned.
 fn could_be_settled(decided: &Decided<'_>, is_of_change: bool) -> bool {
+    if decided.decision == Decision::Warn {
+        return false;
+    }
     let is_stopped = decided.result.outcome() >= Outcome::NotEnoughEvidence;
     let has_no_cooldown = decided.facts.is_action() && decided.facts.cooldown.as_ref().is_some_and(|facts| facts.unchecked_since.is_none());
     buildable_files(decided.facts).any(|file| {

@@ -24,6 +24,8 @@ pub(crate) struct Settings {
     /// The cooldown for each risk signal: `"warn"` for none, `"weak"`, `"strong"` or a duration. No value shortens the hold of a trust
     /// downgrade. Default: each signal's own strength.
     signals: SignalTable,
+    /// What a scan of the whole project does about findings.
+    pub(crate) findings: FindingTable,
     // This and the next two tables are only validated and compared here. They take effect through `SourceOptions`.
     /// Your private packages, with the registry that serves them. The first entry that matches a name applies.
     private: PrivateScopes,
@@ -40,12 +42,34 @@ pub(crate) struct Settings {
     path: PathBuf,
 }
 
+/// The table `[findings]`.
+#[derive(Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub(crate) struct FindingTable {
+    /// With `"warn"`, a mismatch or trust downgrade is only a warning if a committed hash pins the file, and the file is older than 14 days
+    /// and every cooldown. `quorate init` writes that value.
+    pub(crate) old: OldFindings,
+}
+
+/// What the scan of a whole project does about a mismatch or trust downgrade that is older than every cooldown.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum OldFindings {
+    /// It fails or holds the package, as a new one does.
+    #[default]
+    Block,
+    /// It is shown in full, and does not change the exit code.
+    Warn,
+}
+
 impl Settings {
     /// Reads the settings of the working tree, or those of the revision `base`. A missing file gives the defaults.
     pub(crate) fn read(base: Option<&str>) -> anyhow::Result<Self> {
         // The working tree's file is always checked, so that a mistake in it fails the pull request that makes it.
         let own = Self::nearest(None)?;
         let Some(base) = base else { return Ok(own) };
+        // A revision that cannot be read is an error, unlike a file that is invalid there.
+        quorate_projects::check_revision(base)?;
         let settings = Self::nearest(Some(base)).unwrap_or_else(|error| {
             // Failing would also stop the pull request that repairs the file.
             say!(

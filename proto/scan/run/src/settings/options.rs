@@ -10,7 +10,7 @@ use quorate_report::Format;
 
 use super::accepted::Acceptance;
 use super::cache::CacheLimit;
-use super::file::Settings;
+use super::file::{OldFindings, Settings};
 use super::sources::SourceOptions;
 
 /// The least number of packages that are compared at once if `--jobs` is not given.
@@ -33,9 +33,12 @@ pub struct ScanOptions {
     /// Accept all holds that would expire anyway, in `.quorate-accepted`
     #[arg(long, conflicts_with = "against")]
     pub(crate) accept_holds: bool,
-    /// Accept all findings of a reviewed report, by the ID at its end
+    /// Accept the findings of a reviewed report, by the ID at its end
     #[arg(long, value_name = "ID", conflicts_with_all = ["against", "accept", "accept_holds"])]
     pub(crate) accept_all: Option<String>,
+    /// `warn` about or `block` old mismatches that the project already uses [default: as in quorate.toml, or block]
+    #[arg(long, value_enum, value_name = "ACTION", env = "QUORATE_OLD_FINDINGS", hide_env_values = true, hide_possible_values = true)]
+    pub(crate) old_findings: Option<OldFindings>,
     /// Ignore `quorate.toml` and the dates of the project's commits
     #[arg(long)]
     pub(crate) no_config: bool,
@@ -115,6 +118,7 @@ impl ScanOptions {
             accept: Vec::new(),
             accept_holds: false,
             accept_all: None,
+            old_findings: None,
             no_config: true,
             jobs: None,
             time_limit: FIXED_TIME_LIMIT,

@@ -1,12 +1,13 @@
 //! Combines the user's options and settings into the standards that a package must meet. It decides nothing itself.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use quorate_audit::AuditOptions;
 use quorate_lockfile::PrivateScopes;
 use quorate_lockfile::project::Item;
-use quorate_proto::Timestamp;
 use quorate_proto::track_record::{Departure, DepartureKind, Weight};
+use quorate_proto::{Purl, Timestamp};
 use quorate_registries::secret::redacted;
 use quorate_report::SignalStrength;
 use quorate_report::advice::for_shell;
@@ -16,7 +17,7 @@ use quorate_tally::passage::Tolerance;
 use quorate_tally::policy::GateRules;
 use quorate_tally::{Disposition, Policy};
 
-use super::file::Settings;
+use super::file::{OldFindings, Settings};
 use super::options::{Invocation, Mode};
 use super::trust::TrustSettings;
 use crate::clock::{age, now};
@@ -28,6 +29,7 @@ const SETTLED_AGE_MIN: Duration = Duration::from_hours(14 * 24);
 pub(crate) struct Standards {
     pub(crate) mode: Mode,
     pub(crate) cooldowns: Cooldowns,
+    pub(crate) old_findings: OldFindings,
     pub(crate) private: PrivateScopes,
     /// The options that a suggested command needs to reach the same registries and repositories.
     pub(crate) typed_sources: String,
@@ -54,6 +56,7 @@ impl Standards {
             private: invocation.sources.private(),
             typed_sources: invocation.sources.typed(),
             trust: settings.trust.clone(),
+            old_findings: invocation.options.old_findings.unwrap_or(settings.findings.old),
             cooldowns: settings.cooldowns().or(policy.cooldowns().unwrap_or_default()),
             trusts_checkout,
             options,
@@ -120,6 +123,12 @@ impl Standards {
     /// Returns the date of the project's first commit in which the file of `item` contains `text`, unless those dates do not count.
     pub(crate) fn first_pinned(&self, item: &Item, text: &str) -> Option<Timestamp> {
         self.trusts_checkout.then(|| quorate_projects::first_pinned(item.file.as_ref(), text, self.since()))?.map(Timestamp::from)
+    }
+
+    /// Returns the file and the release of each entry that differs from the project's last commit, or `None` if git cannot tell.
+    pub(crate) fn uncommitted_entries(&self) -> Option<BTreeSet<(String, Option<Purl>)>> {
+        let changes = quorate_projects::changes(&self.options.files, &self.options.exclude, "HEAD").ok()?;
+        Some(changes.project.items.into_iter().map(|item| (item.file, item.entry.purl)).collect())
     }
 
     pub(crate) fn strength(&self, signal: &Departure) -> SignalStrength {

@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use super::actions::{self, Merged, Warnings};
 use super::summary::Summary;
 use super::terminal::LINE_CHARS_MAX;
-use super::{Decision, Scanned, hosts};
+use super::{Decision, Scanned, hosts, old_findings_heading};
 use crate::assessment::{CodeEvidence, FileReview, Prose};
 use crate::report::Report;
 use crate::report::markdown::{FOLDED_MAX, SECTIONS_MAX, block, cell, commits};
@@ -17,18 +17,23 @@ impl Report {
         let merged = Merged::of(&mentions);
         let packages = merged.packages();
         let summary = Summary { report: self, packages: &packages };
-        let result = if self.exit == 0 { "passed" } else { "failed" };
-        let mut text = format!("## Quorate scan {result}\n\n{}\n", summary.counts().for_markdown());
+        let mut text = format!("## Quorate scan {}\n\n{}\n", summary.outcome(), summary.counts().for_markdown());
 
         let (failed_hosts, entries) = hosts::split(&packages);
         text.extend(failed_hosts.iter().map(|sentence| format!("\n**ERROR:** {}\n", sentence.for_markdown())));
-        let (findings, rest): (Vec<Scanned<'_>>, Vec<_>) = entries.iter().partition(|package| package.label().is_some());
+        let (mut findings, rest): (Vec<Scanned<'_>>, Vec<_>) = entries.iter().partition(|package| package.label().is_some());
+        findings.sort_by_key(|package| package.assessment.old_finding);
+        let first_old = findings.partition_point(|package| !package.assessment.old_finding);
+        let heading = format!("\n**{}**\n", old_findings_heading(findings.len() - first_old));
         let warnings = actions::warnings(&mentions);
         let has_findings = !findings.is_empty() || !warnings.is_empty();
         // A change must not be able to push its own acceptances out of the report.
         let has_section = |(place, package): &(usize, Scanned<'_>)| *place < SECTIONS_MAX || package.assessment.newly_accepted_in.is_some();
         let (in_full, brief): (Vec<_>, Vec<_>) = findings.into_iter().enumerate().partition(has_section);
-        text.extend(in_full.into_iter().map(|(_, package)| section(package)));
+        for (place, package) in in_full {
+            text += if place == first_old { &heading } else { "" };
+            text += &section(package);
+        }
         if !brief.is_empty() {
             let _ = write!(text, "\n### {}\n\nThe scan's log shows their code.\n", count(brief.len(), "more finding"));
             text += &table(&brief.into_iter().map(|(_, package)| package).collect::<Vec<_>>());

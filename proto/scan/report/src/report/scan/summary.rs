@@ -20,10 +20,22 @@ pub(super) struct Summary<'a> {
     pub(super) packages: &'a [Scanned<'a>],
 }
 
+/// The scan of a change reads lock files, so it cannot speak for a client that resolves again.
+fn locked_installation() -> Prose {
+    let start = Prose::new("This result holds for a locked installation, as with ").quoting("npm ci").then(", ");
+    start.quoting("uv sync --locked").then(" or ").quoting("cargo --locked").then(".")
+}
+
 impl<'a> Summary<'a> {
     /// Returns the counts, such as `10 upgrades: 1 failed, 1 on hold, 8 passed.`
     pub(super) fn counts(&self) -> Prose {
-        let words = [(Decision::Fail, "failed"), (Decision::Hold, "on hold"), (Decision::Error, "not checked"), (Decision::Pass, "passed")];
+        let words = [
+            (Decision::Fail, "failed"),
+            (Decision::Hold, "on hold"),
+            (Decision::Error, "not checked"),
+            (Decision::Warn, "with a warning"),
+            (Decision::Pass, "passed"),
+        ];
         let counts = words.map(|(decision, word)| (self.with(decision).count(), word));
         let all: usize = counts.iter().map(|(number, _)| number).sum();
         let parts: Vec<_> = counts.iter().filter(|(number, _)| *number > 0).map(|(number, word)| format!("{number} {word}")).collect();
@@ -79,7 +91,19 @@ impl<'a> Summary<'a> {
         details.extend(self.malware_check());
         details.extend(self.naming("skipped as private, without any check", &self.private()));
         details.extend(self.skipped());
+        details.extend(self.report.since.as_ref().map(|_| locked_installation()));
         details
+    }
+
+    /// Returns the words that follow "Scan" in the result. Only a finding or a file that cannot be read makes a scan fail.
+    pub(super) fn outcome(&self) -> &'static str {
+        match self.report.exit {
+            0 if self.with(Decision::Warn).next().is_some() => "passed with warnings",
+            0 => "passed",
+            3 if self.with(Decision::Hold).next().is_some() => "on hold",
+            3 => "incomplete",
+            _ => "failed",
+        }
     }
 
     /// Returns the result, and the one thing to do next.
@@ -88,28 +112,41 @@ impl<'a> Summary<'a> {
         let is_off_branch = |package: Scanned<'_>| {
             package.assessment.signals.iter().any(|signal| signal.kind == DepartureKind::OffBranch && signal.subject.is_none())
         };
-        let failed = Prose::new("Scan failed.");
-        let stopped = self.packages.iter().filter(|package| package.status.stops());
-        let commands: Vec<_> = stopped.filter_map(|package| package.row.review.as_ref()?.accept.clone()).collect();
+        let result = Prose::new(format!("Scan {}.", self.outcome()));
+        let stopped: Vec<_> = self.packages.iter().filter(|package| package.status.stops()).collect();
+        let (young, others): (Vec<&Scanned<'_>>, Vec<_>) = stopped.iter().partition(|package| package.assessment.is_young_finding);
+        let commands: Vec<_> = others.iter().filter_map(|package| package.row.review.as_ref()?.accept.clone()).collect();
+        let is_whole = self.report.since.is_none();
         match expiring.iter().max() {
-            _ if self.report.exit == 0 => Prose::new("Scan passed."),
+            _ if self.report.exit == 0 => result,
             // A commit on no branch may come from a fork, so nobody should be invited to accept it together with the other holds.
             _ if self.with(Decision::Hold).filter(|package| package.assessment.action.is_some()).any(is_off_branch) => {
-                failed.then(" Review each commit that is on no branch, because it may come from a fork.")
+                result.then(" Review each commit that is on no branch, because it may come from a fork.")
             }
-            _ if self.report.since.is_none() && commands.len() > expiring.len().max(1) => failed
+            _ if !stopped.is_empty() && stopped.iter().all(|package| package.assessment.old_finding) => result
+                .then(" Only old findings remain. To make them warnings, run ")
+                .quoting("quorate init")
+                .then(", or set ")
+                .quoting("old = \"warn\"")
+                .then(" under ")
+                .quoting("[findings]")
+                .then(" in quorate.toml."),
+            _ if is_whole && !young.is_empty() && stopped.len() > young.len() => {
+                let first =
+                    self.list(result.then(" Begin with what may be a recent hijack: "), &young.into_iter().copied().collect::<Vec<_>>());
+                first.unwrap_or_default()
+            }
+            _ if is_whole && commands.len() > expiring.len().max(1) => result
                 .then(format!(" To accept all {} after a review, run the same command with ", count(commands.len(), "finding")))
                 .quoting(format!("--accept-all={}", findings_id(commands.into_iter()))),
-            Some(_) if self.report.since.is_none() && self.packages.len() > 1 => {
+            Some(_) if is_whole && self.packages.len() > 1 => {
                 let holds = count(expiring.len(), "hold");
-                failed
+                result
                     .then(format!(" To accept the {holds} that would expire anyway, run the same command with "))
                     .quoting("--accept-holds")
             }
-            Some(last) if self.packages.iter().filter(|package| package.status.stops()).count() == expiring.len() => {
-                failed.then(format!(" Scan again after {}.", last.to_next_minute()))
-            }
-            _ => failed,
+            Some(last) if stopped.len() == expiring.len() => result.then(format!(" Scan again after {}.", last.to_next_minute())),
+            _ => result,
         }
     }
 

@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 
 use super::actions::{self, Merged, Warnings};
 use super::summary::Summary;
-use super::{Decision, Scanned, hosts};
+use super::{Decision, Scanned, hosts, old_findings_heading};
 use crate::assessment::{FileReview, Prose};
 use crate::report::Report;
 use crate::report::entries::{INDENT, PlainEntries, labelled};
@@ -19,6 +19,7 @@ impl Report {
         let merged = Merged::of(&mentions);
         let packages = merged.packages();
         let (failed_hosts, entries) = hosts::split(&packages);
+        let (old, entries): (Vec<Scanned<'_>>, Vec<_>) = entries.iter().partition(|package| package.assessment.old_finding);
         let mut text = String::new();
         let mut plain_entries = PlainEntries::default();
         for (package, label) in entries.iter().filter_map(|package| Some((*package, package.label()?))) {
@@ -30,6 +31,10 @@ impl Report {
         text += &plain_entries.left_out(paint);
         for sentence in failed_hosts {
             let _ = writeln!(text, "{}{}\n", labelled(Decision::Error, "ERROR", paint), sentence.for_terminal());
+        }
+        if !old.is_empty() {
+            let _ = writeln!(text, "{}\n", paint.tone(Tone::Head, &old_findings_heading(old.len())));
+            text.extend(old.iter().map(|package| entry(*package, package.status.label(), paint)));
         }
         text.extend(actions::warnings(&mentions).iter().map(|warnings| warning_entry(warnings, paint)));
 

@@ -1,0 +1,118 @@
+//! Whether the maintainers have made a release: its tag, its branch, and the commit that it is compared with.
+
+use quorate_proto::Digest;
+use quorate_tests::project::{Lock, Pin, Reply, World};
+use quorate_tests::releases::{committed, git, wheel_of};
+use serde_json::{Value, json};
+
+use crate::first_package;
+
+const CODE: &str = "reviewed();\n";
+
+/// Returns a project that has committed `bravo` 1.1.0, whose releases have a generated file if `is_built`.
+fn with_history(lock: Lock, is_built: bool) -> World {
+    let mut world = World::new(lock);
+    for (version, days) in [("1.0.0", 700), ("1.1.0", 600)] {
+        world.tag("bravo", version, CODE, days);
+        let pin = upload(&mut world, version, is_built, days);
+        world.pin(&[pin]);
+    }
+    committed::<&str, &str>(&world.path("project"), &[], 1);
+    world
+}
+
+fn upload(world: &mut World, version: &'static str, is_built: bool, days: i64) -> Pin {
+    let bundle = is_built.then(|| ("dist/index.js".to_owned(), format!("reviewed({days});\n")));
+    world.upload_with("bravo", version, CODE, bundle.as_slice(), days)
+}
+
+fn manifest(version: &str) -> (&'static str, String) {
+    ("package.json", json!({ "name": "bravo", "version": version, "repository": "https://github.com/example/bravo" }).to_string())
+}
+
+/// Returns the status of the changed package, followed by the kind of each risk signal.
+fn result(world: &World) -> String {
+    let (_, package) = first_package(world, &["--all-history"]);
+    let kinds = package["signals"].as_array().into_iter().flatten().map(|signal| &signal["kind"]);
+    [&package["status"]].into_iter().chain(kinds).filter_map(Value::as_str).collect::<Vec<_>>().join(" ")
+}
+
+#[test]
+fn a_release_without_its_usual_tag_waits_and_its_rewritten_manifest_is_unchecked() {
+    for (is_rewritten, evidence) in [(false, "checked"), (true, "unchecked")] {
+        let mut world = with_history(Lock::Npm, false);
+        committed(&world.path("forge/bravo"), &[manifest("1.2.0")], 2);
+        let rewritten = ("package.json".to_owned(), manifest("1.2.0").1.replacen('{', r#"{"homepage":"https://files.example","#, 1));
+        let pin = world.upload_with("bravo", "1.2.0", CODE, is_rewritten.then_some(rewritten).as_slice(), 1);
+        world.pin(&[pin]);
+        assert_eq!((result(&world).as_str(), &first_package(&world, &[]).1["evidence"]), ("hold irregular-upload", &json!(evidence)));
+    }
+}
+
+#[test]
+fn a_tag_counts_for_the_commit_that_only_sets_the_version() {
+    for (tagged_version, has_other_change, expected) in
+        [("1.2.0-dev", false, "pass"), ("1.1.0", false, "pass"), ("1.1.0", true, "hold no-tag")]
+    {
+        let mut world = with_history(Lock::Npm, true);
+        let repository = world.path("forge/bravo");
+        committed(&repository, &[manifest(tagged_version), ("src/a.ts", "one();\n".to_owned())], 22);
+        git(&repository, &["tag", "v1.2.0"]);
+        let source = if has_other_change { "two();\n" } else { "one();\n" };
+        committed(&repository, &[manifest("1.2.0"), ("src/a.ts", source.to_owned()), ("CHANGELOG.md", "New.\n".to_owned())], 21);
+        let pin = upload(&mut world, "1.2.0", true, 20);
+        world.pin(&[pin]);
+        assert_eq!(result(&world), expected, "{tagged_version}");
+    }
+}
+
+#[test]
+fn an_install_script_in_a_tagged_commit_of_another_branch_is_no_trust_downgrade() {
+    for (is_on_branch, expected) in [(true, "pass"), (false, "hold")] {
+        let mut world = with_history(Lock::Npm, false);
+        let repository = world.path("forge/bravo");
+        git(&repository, &["checkout", "--quiet", "-b", "1.x"]);
+        let text = manifest("1.2.0").1.replacen('{', r#"{"scripts":{"install":"node index.js"},"#, 1);
+        committed(&repository, &[("package.json", &text)], 21);
+        git(&repository, &["tag", "v1.2.0"]);
+        git(&repository, &["checkout", "--quiet", "main"]);
+        if !is_on_branch {
+            git(&repository, &["branch", "-D", "1.x"]);
+        }
+        let pin = world.upload_with("bravo", "1.2.0", CODE, &[("package.json".to_owned(), text)], 20);
+        world.pin(&[pin]);
+        assert_eq!(result(&world), format!("{expected} install-script off-branch"));
+    }
+}
+
+#[test]
+fn a_late_wheel_with_unchecked_code_is_a_strong_signal_whatever_its_tag() {
+    let world = World::new(Lock::Uv);
+    world.tag("bravo", "1.0.0", CODE, 300);
+    let files = [("py3-none-any", 300), ("py2.py3-none-any", 5)].map(|(tags, days)| {
+        let (name, bytes) = (format!("bravo-1.0.0-{tags}.whl"), wheel_of("bravo", "1.0.0", &format!("generated({days})\n")));
+        let hashes = json!({ "sha256": Digest::of(&bytes).to_hex() });
+        world.server.set(&name, Reply::Bytes(bytes));
+        json!({ "filename": name, "url": format!("/{name}"), "hashes": hashes, "upload-time": quorate_tests::releases::ago(days) })
+    });
+    let page = json!({ "meta": { "api-version": "1.1" }, "name": "bravo", "files": files });
+    world.server.set("simple/bravo/", Reply::Bytes(page.to_string().into_bytes()));
+    committed(&world.path("project"), &[("requirements.txt", "")], 1);
+    world.write("project/requirements.txt", &format!("bravo==1.0.0 --hash=sha256:{}\n", files[1]["hashes"]["sha256"].as_str().unwrap()));
+    assert!(result(&world).contains(" late-file"), "{}", result(&world));
+}
+
+#[test]
+fn the_pinned_version_is_the_earlier_release_behind_a_mirror_that_lists_only_the_new_one() {
+    let mut world = with_history(Lock::Npm, false);
+    world.tag("bravo", "1.2.0", CODE, 5);
+    world.unlist("bravo");
+    let pin = upload(&mut world, "1.2.0", false, 5);
+    world.pin(&[pin]);
+    assert_eq!(result(&world), "pass");
+
+    // Without the earlier tarball, only the uploader names the repository.
+    std::fs::remove_dir_all(world.path(".cache")).unwrap();
+    world.server.set("npm/bravo/-/bravo-1.1.0.tgz", Reply::Status(404));
+    assert_eq!(result(&world), "hold history-not-read");
+}
