@@ -17,7 +17,7 @@ pub const PEOPLE_LISTED_MAX: usize = 8;
 pub const TEXT_BYTES_MAX: usize = 200;
 
 /// The subject of [`DepartureKind::IrregularUpload`] for a release without a tag.
-pub const MISSING_TAG: &str = "it has no tag";
+pub const MISSING_TAG: &str = "its commit has no tag";
 /// Its subject for a release without provenance.
 pub const MISSING_PROVENANCE: &str = "it has no provenance";
 

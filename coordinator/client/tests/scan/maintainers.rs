@@ -50,6 +50,21 @@ fn a_release_without_its_usual_tag_waits_and_its_rewritten_manifest_is_unchecked
 }
 
 #[test]
+fn an_untagged_release_with_a_file_of_an_old_commit_is_a_trust_downgrade() {
+    let mut world = World::new(Lock::Npm);
+    for (version, code, days) in [("0.9.0", "vulnerable();\n", 800), ("1.0.0", CODE, 700), ("1.1.0", CODE, 600)] {
+        world.tag("bravo", version, code, days);
+        let pin = world.upload("bravo", version, code, days);
+        world.pin(&[pin]);
+    }
+    committed::<&str, &str>(&world.path("project"), &[], 1);
+    committed(&world.path("forge/bravo"), &[manifest("1.2.0")], 21);
+    let pin = world.upload("bravo", "1.2.0", "vulnerable();\n", 20);
+    world.pin(&[pin]);
+    assert_eq!(result(&world), "hold no-tag");
+}
+
+#[test]
 fn a_tag_counts_for_the_commit_that_only_sets_the_version() {
     for (tagged_version, has_other_change, expected) in
         [("1.2.0-dev", false, "pass"), ("1.1.0", false, "pass"), ("1.1.0", true, "hold no-tag")]

@@ -55,7 +55,9 @@ impl Texts {
             jobs::read(&file, &read_and_note);
         }
         let mut documents = documents.into_inner();
-        documents.iter_mut().for_each(|(_, document)| remove_action_versions(document));
+        for (_, document) in &mut documents {
+            remove_action_versions(document);
+        }
         documents
     }
 

@@ -164,9 +164,9 @@ fn own_actions_and_workflows_are_followed_and_a_regular_release_is_first() {
 
 #[test]
 fn a_reusable_workflow_gets_the_inputs_of_its_caller() {
-    let called = "on: workflow_call\njobs: { out: { env: { MODE: '${{ inputs.mode }}' }, steps: [run: npm publish] } }";
+    let reusable = "on: workflow_call\njobs: { out: { env: { MODE: '${{ inputs.mode }}' }, steps: [run: npm publish] } }";
     let caller = "jobs: { go: { uses: ./.github/workflows/a.yml, with: { mode: small } } }";
-    let found = read(PackageType::Npm, &[(".github/workflows/a.yml", called), (".github/workflows/b.yml", caller)]);
+    let found = read(PackageType::Npm, &[(".github/workflows/a.yml", reusable), (".github/workflows/b.yml", caller)]);
     assert_eq!(pairs(&found[0].publish.variables), "MODE=small");
 }
 

@@ -50,8 +50,8 @@ impl Search<'_> {
         let stated = if let Err(Contradiction::OtherVersion(stated)) = &tagged.package { stated } else { version };
         let mut files = self.target.repository().changed_files(&tagged.commit.id, &other.commit.id).await?;
         files.retain(|file| !is_document(&file.path));
-        let states = |file: &'_ ChangedFile| Some([file.before.clone()?, file.after.clone()?]);
-        let Some(ids) = files.iter().map(states).collect::<Option<Vec<_>>>().filter(|ids| ids.len() <= VERSION_FILES_MAX) else {
+        let blobs_of = |file: &'_ ChangedFile| Some([file.before.clone()?, file.after.clone()?]);
+        let Some(ids) = files.iter().map(blobs_of).collect::<Option<Vec<_>>>().filter(|ids| ids.len() <= VERSION_FILES_MAX) else {
             return Ok(false);
         };
         let ids: Vec<&str> = ids.iter().flatten().map(String::as_str).collect();

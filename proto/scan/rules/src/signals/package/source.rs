@@ -51,7 +51,7 @@ impl ReleaseComparison<'_> {
         if self.backing == Backing::Rebuild {
             return Self { backing: Backing::Commit, ..*self }.of_source(facts).into_iter().filter_map(for_checked_code).collect();
         }
-        let has_changed_code = self.has_changed_code();
+        let is_of_one_commit = !self.has_changed_code() && !self.mixes_commits();
         let is_versioned = facts.source_status.commit_match() == Some(CommitMatch::Versioned);
         let mut found = Vec::new();
         if facts.is_rollback {
@@ -59,8 +59,8 @@ impl ReleaseComparison<'_> {
         }
         if !is_versioned && facts.source_status.predecessor == Some(CommitMatch::Versioned) && !self.is_usual_prerelease(facts.prereleases)
         {
-            let is_one_commit = !has_changed_code && !self.mixes_commits() && facts.source_status.address == RepositoryStatus::Established;
-            found.push(Departure::new(weight(is_one_commit), DepartureKind::NoCommit));
+            let is_explained = is_of_one_commit && facts.source_status.address == RepositoryStatus::Established;
+            found.push(Departure::new(weight(is_explained), DepartureKind::NoCommit));
         }
         if facts.is_rerelease {
             found.push(Departure::new(Weight::Notable, DepartureKind::NoCommit));
@@ -70,7 +70,7 @@ impl ReleaseComparison<'_> {
         let provenance =
             facts.lost.provenance.then(|| Departure::new(weight(is_versioned && self.has_changed_build()), DepartureKind::NoProvenance));
         found.extend(
-            tag.into_iter().chain(provenance).filter_map(|signal| if has_changed_code { Some(signal) } else { for_checked_code(signal) }),
+            tag.into_iter().chain(provenance).filter_map(|signal| if is_of_one_commit { for_checked_code(signal) } else { Some(signal) }),
         );
         if facts.is_control_exact {
             let has_cause = self.has_changed_build() || !self.has_any_foreign_words();
