@@ -51,6 +51,14 @@ fn an_old_mismatch_is_a_warning_only_in_a_whole_scan_of_a_committed_lock_file() 
 }
 
 #[test]
+fn an_old_mismatch_outside_git_says_why_it_blocks() {
+    let world = with_mismatches(&[("bravo", 15)]);
+    std::fs::remove_dir_all(world.path("project/.git")).unwrap();
+    let (code, screen, _) = scan(&world, &[]);
+    assert!(code == Some(1) && screen.contains("the lock file pins its hash") && !screen.contains("rotate"), "{screen}");
+}
+
+#[test]
 fn a_young_failure_comes_first_and_needs_its_own_acceptance() {
     let world = with_mismatches(&[("alpha", 400), ("bravo", 400), ("charlie", 13)]);
     commit(&world);

@@ -69,15 +69,16 @@ const BUN_VARIABLES: [&str; 4] = ["BUN_CONFIG_REGISTRY", "BUN_INSTALL_CACHE_DIR"
 struct Harmless(&'static str);
 
 const NPM: Harmless = Harmless(
-    "access allowbuilds allowscripts alwaysauth audit* auth authtoken auto autoinstallpeers catalog* cleanupunusedcatalogs color \
-     compressionlevel dedupe* defaultsemverrangeprefix email enablecolors enableglobalcache enableimmutableinstalls enableinlinebuilds \
-     enableprepostscripts enableprogressbars enablescripts enabletelemetry engines* exact fetchretr* fetchtimeout fund gittagversion hoist* \
-     httptimeout ignoredbuiltdependencies ignoreengines ignorescripts ignoreworkspacerootcheck init* install legacypeerdeps \
-     linkworkspacepackages lockfileversion logfilters loglevel message minimumreleaseage* minreleaseage networktimeout \
-     neverbuiltdependencies nmhoistinglimits nmmode nodelinker npmalwaysauth npmauth* npmminimalagegate npmpublish* onlybuiltdependencies \
-     overrides packageextensions packages patcheddependencies peerdependencyrules pnpmode preferoffline preferworkspacepackages progress \
-     provenance publichoistpattern save* shamefullyhoist shellemulator signgit* strictdepbuilds strictpeer* tagversionprefix telemetry test \
-     trustpolicy* updatenotifier verifydepsbeforerun versiongit* versiontagprefix",
+    "access allowbuilds alloweddeprecatedversions allowscripts alwaysauth audit* auth authtoken auto autoinstallpeers blockexoticsubdeps \
+     catalog* cleanupunusedcatalogs color compressionlevel dedupe* defaultsemverrangeprefix email enablecolors enableglobalcache \
+     enablehardenedmode enableimmutableinstalls enableinlinebuilds enableprepostscripts enableprogressbars enablescripts enabletelemetry \
+     enabletips engines* exact fetchretr* fetchtimeout fund gitchecks gittagversion hoist* httptimeout ignoredbuiltdependencies \
+     ignoreengines ignorescripts ignoreworkspacerootcheck init* install legacypeerdeps linkworkspacepackages lockfileversion logfilters \
+     loglevel maxsockets message minimumreleaseage* minreleaseage networktimeout neverbuiltdependencies nmhoistinglimits nmmode \
+     nodelinker npmalwaysauth npmaudit* npmauth* npmminimalagegate npmpublish* onlybuiltdependencies overrides packageextensions packages \
+     patcheddependencies peerdependencyrules pnpmode preferdedupe preferoffline preferworkspacepackages progress provenance \
+     publichoistpattern publishbranch save* shamefullyhoist shellemulator sideeffectscache signgit* strictdepbuilds strictpeer* \
+     tagversionprefix telemetry test trustpolicy* updateconfig updatenotifier verifydepsbeforerun versiongit* versiontagprefix",
 );
 const CARGO: Harmless = Harmless(
     "alias build cargonew checkrevoke doc env futureincompatreport http incremental jobs multiplexing net profile rustdocflags rustflags \

@@ -64,7 +64,8 @@ impl Entry {
         self.installation.change.has_lost_hash
     }
 
-    fn has_hash(&self) -> bool {
+    /// Returns whether a hash of any kind pins the package's files.
+    pub fn has_hash(&self) -> bool {
         !self.digests.is_empty() || !self.other_digests.is_empty()
     }
 

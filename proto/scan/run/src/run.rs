@@ -196,8 +196,11 @@ fn facts<'a>(store: &EvidenceStore<'a>) -> Vec<PackageFacts<'a>> {
     let project = &store.known.project;
     let criteria = criteria(project, &project.accepted);
     let uncommitted = LazyCell::new(|| project.standards.uncommitted_entries());
-    let is_committed =
-        |item: &Item| uncommitted.as_ref().is_some_and(|entries| !entries.contains(&(item.file.clone(), item.entry.purl.clone())));
+    let tenure_of = |item: &Item| match &*uncommitted {
+        None => Tenure::Unpinned,
+        Some(entries) if entries.contains(&(item.file.clone(), item.entry.purl.clone())) => Tenure::Uncommitted,
+        Some(_) => Tenure::Committed,
+    };
     let of_item = |item| {
         let mut facts = store.facts(item);
         let decided = decide(&facts, &criteria);
@@ -205,8 +208,8 @@ fn facts<'a>(store: &EvidenceStore<'a>) -> Vec<PackageFacts<'a>> {
         if is_waiting {
             facts.start_cooldown_at_first_pin(project);
         }
-        if finding_age == Some(FindingAge::Uncommitted) && is_committed(item) {
-            facts.tenure = Tenure::Committed;
+        if finding_age == Some(FindingAge::Uncommitted) {
+            facts.tenure = tenure_of(item);
         }
         facts
     };

@@ -66,7 +66,8 @@ impl Row {
 
     /// The reason, and the file to install instead. Publishers wrote parts of the text.
     pub(crate) fn reason_with_advice(&self) -> String {
-        let reason = format!("{}{}", self.acceptance_prefix(), self.reason);
+        let prefix = if self.is_warned_finding() { "old finding: " } else { self.acceptance_prefix() };
+        let reason = format!("{prefix}{}", self.reason);
         match &self.instead {
             Some(instead) => format!("{reason}; {}", instead.advice()),
             None => reason,

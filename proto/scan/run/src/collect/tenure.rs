@@ -14,7 +14,7 @@ use crate::clock::age;
 pub(crate) enum Tenure {
     /// A file is younger than the longest cooldown, or its registry states no upload time.
     Young,
-    /// No hash pins the files, so the installer may take others.
+    /// No hash pins the files, so the installer may take others, or the project has no git history.
     Unpinned,
     /// A hash pins the files, but the project's last commit is not known to have that entry.
     Uncommitted,
@@ -29,10 +29,10 @@ impl Tenure {
         let is_old = |file: &CheckedFile| file.conclusion.published.is_some_and(|published| age(published) > cooldown);
         if files.is_empty() || !files.iter().all(is_old) {
             Self::Young
-        } else if entry.digests.is_empty() {
-            Self::Unpinned
-        } else {
+        } else if entry.has_hash() {
             Self::Uncommitted
+        } else {
+            Self::Unpinned
         }
     }
 }

@@ -10,6 +10,7 @@ use quorate_tally::conclusion::Caveat;
 use quorate_tally::passage::{Clause, Passage};
 
 use crate::collect::findings::{CheckedFile, Evidence, Method};
+use crate::collect::tenure::Tenure;
 use crate::decide::{Decided, FindingAge};
 use crate::settings::accepted::Acceptance;
 use crate::work::failure::Failure;
@@ -17,7 +18,9 @@ use crate::work::failure::Failure;
 /// Says what to do about a finding, and when its hold ends. `change` has the arguments that select the scanned change.
 pub(super) fn advice(decided: &Decided<'_>, file: Option<&CheckedFile>, change: Option<&str>) -> Vec<Prose> {
     if matches!(decided.finding_age, Some(FindingAge::Old | FindingAge::LikelyMistake)) {
-        return vec![of_old_finding(decided)];
+        let unpinned = "Such a finding can be a warning only if git has a commit in which the lock file pins its hash.";
+        let why_it_blocks = (decided.facts.tenure == Tenure::Unpinned).then(|| Prose::new(unpinned));
+        return [of_old_finding(decided)].into_iter().chain(why_it_blocks).collect();
     }
     let clause = decided.clause();
     let is_failure = decided.result.outcome() == Outcome::Violated;
