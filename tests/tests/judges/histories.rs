@@ -1,9 +1,10 @@
 //! Known compromises, replayed with harmless packages before nodes that watch them. The tables in `docs/why.md` must say
 //! what the network, its alerts, a gate and a scan said.
 //!
-//! [`attacks`] has the histories.
+//! [`attacks`] has the histories, and [`scans`] the ways to scan them.
 
 mod attacks;
+mod scans;
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -40,7 +41,7 @@ fn the_table_of_known_compromises_says_what_the_network_said() {
         let expected: &[&str] = if file.file.contains("abi3") { &["unverified"] } else { &["reproduced", "equivalent"] };
         assert!(expected.contains(&said["state"].as_str().unwrap()) && !world.has_alert(file), "{said}");
     }
-    assert_eq!(scan(&world, &honest), "**pass**");
+    assert_eq!(scans::by_name(&upstream, &honest), "**pass**");
     for (history, scene) in HISTORIES.iter().zip(&mut scenes) {
         scene.project.age = AFTER_GRACE;
         (history.attack)(scene);
@@ -57,7 +58,13 @@ fn the_table_of_known_compromises_says_what_the_network_said() {
     for ((row, files), verdicts) in replays.iter().zip(&verdicts) {
         let alert = all(files.iter().map(|file| if world.has_alert(file) { "yes" } else { "no" }.to_owned()));
         let (said, action) = (all(verdicts.iter().map(words)), all(files.iter().map(|file| download(&gate, file))));
-        let cells = format!("| {} | {said} | {alert} | {action} | {} |", files.len(), scan(&world, files));
+        let decisions = scans::by_name(&upstream, files);
+        let in_project = scans::in_project(&upstream, files);
+        // `quorate init` also sets a cooldown, so a project may hold a release that passes by name.
+        if decisions != "**pass**" && in_project.iter().any(|others| *others != decisions) {
+            wrong.push(format!("{row}: {decisions} by name, but {in_project:?} in a project and in a pull request"));
+        }
+        let cells = format!("| {} | {said} | {alert} | {action} | {decisions} |", files.len());
         if !rows.iter().any(|line| line.trim_start_matches(['|', ' ', '[']).starts_with(row) && line.ends_with(&cells)) {
             wrong.push(format!("{row} {cells}"));
             wrong.extend(files.iter().zip(verdicts).map(|(file, said)| format!("    {} {}: {}", file.file, words(said), said["reason"])));
@@ -76,6 +83,20 @@ fn the_table_of_known_compromises_says_what_the_network_said() {
     assert!(code == 1 && printed.contains("shipped-1.2.0") && !printed.contains("shipped-1.1.0"), "{printed}");
 }
 
+/// This also shows that the project in which the replays are scanned would turn an old finding into a warning.
+#[test]
+fn a_hijack_fails_a_whole_scan_for_14_days_and_a_pull_request_at_any_age() {
+    let world = World::new(1);
+    for (name, days, in_whole_scan) in [("recent", 13, "fail"), ("forgotten", 15, "warn")] {
+        let mut project = Project::new(&world.upstream, Kind::Pypi, name).unwrap();
+        world.establish(&mut project);
+        project.age = Duration::from_hours(24 * days);
+        let files = [project.release("1.1.1", true).unwrap()];
+        world.upstream.publish(&files);
+        assert_eq!(scans::in_project(&world.upstream, &files), [in_whole_scan, "fail"], "after {days} days");
+    }
+}
+
 /// The nodes do not watch this package, because one must build it after the other.
 fn move_a_tag_between_two_builds(world: &World) -> Upload {
     let mut project = Project::new(&world.upstream, Kind::Pypi, "rewritten").unwrap();
@@ -88,20 +109,6 @@ fn move_a_tag_between_two_builds(world: &World) -> Upload {
     project.tag().unwrap();
     run("quorate-node", &["enqueue", "--dir", text(&world.network.nodes[1].data()), &package]);
     wheel
-}
-
-/// Scans the releases of `files` with default settings, an empty cache and no network. Returns the decisions.
-fn scan(world: &World, files: &[Upload]) -> String {
-    let (upstream, home) = (&world.upstream, tempfile::tempdir().unwrap());
-    let releases: BTreeSet<_> = files.iter().map(|file| file.package.to_string()).collect();
-    let mut command = program("quorate");
-    command.current_dir(&home).env("XDG_CONFIG_HOME", home.path()).args(["scan", "--format=json", "--cache-dir=cache"]).args(&releases);
-    command.args(Kind::ALL.map(|kind| format!("--registry={}={}", kind.name(), upstream.registry(kind, READER))));
-    let output = command.args(["--git-mirror", &upstream.mirror_rule(READER)]).output().unwrap();
-    let report: Value = serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{output:?}"));
-    let packages = report["packages"].as_array().unwrap();
-    assert_eq!(packages.len(), releases.len(), "{report}");
-    all(packages.iter().map(|package| package["status"].as_str().unwrap().replace("pass", "**pass**")))
 }
 
 /// Asks the gate for a file, as a package client does. Returns what the gate did.
