@@ -10,7 +10,7 @@ use serde_json::Value;
 
 use crate::declared::{is_script, script_metadata, split_requirement};
 use crate::python::normal;
-use crate::syntax::{from_toml, from_yaml, members, strings};
+use crate::syntax::{from_json, from_toml, from_yaml, members, strings};
 use crate::{decode, without_secrets};
 
 /// The names of the files that package clients read in a project's directory, or in one above it.
@@ -101,6 +101,12 @@ const UV_SOURCE: Harmless = Harmless("branch editable extra git group marker pac
 /// The keys at the top of `uv.lock`. uv discards all pins if the `options` differ from the project's settings.
 const UV_LOCK: Harmless =
     Harmless("conflicts manifest options package requiredmarkers requirespython resolutionmarkers revision supportedmarkers version");
+/// The keys at the top of the lock files of npm and pnpm.
+const NPM_LOCK: Harmless = Harmless(
+    "catalogs dependencies dependenciesmeta devdependencies ignoredoptionaldependencies importers lockfileversion name \
+     neverbuiltdependencies onlybuiltdependencies optionaldependencies overrides packageextensionschecksum packages patcheddependencies \
+     pnpmfilechecksum requires settings snapshots specifiers time version",
+);
 
 enum Syntax {
     /// Each line has a key and a value.
@@ -108,6 +114,9 @@ enum Syntax {
     Yaml(&'static Harmless),
     /// The keys count in the tables at these JSON pointers.
     Toml(&'static Harmless, &'static [&'static str]),
+    /// The keys count in the object at this JSON pointer.
+    Json(&'static Harmless, &'static str),
+    PnpmLock,
     UvToml,
     UvLock,
     /// A `.env` file, from which Bun takes its registry.
@@ -152,6 +161,9 @@ impl Syntax {
         Some(match path.file_name()?.to_string_lossy().to_ascii_lowercase().as_str() {
             ".npmrc" | ".yarnrc" => Self::Lines(&NPM),
             ".yarnrc.yml" | "pnpm-workspace.yaml" => Self::Yaml(&NPM),
+            "package.json" => Self::Json(&NPM, "/pnpm"),
+            "package-lock.json" | "npm-shrinkwrap.json" => Self::Json(&NPM_LOCK, ""),
+            "pnpm-lock.yaml" => Self::PnpmLock,
             "bunfig.toml" => Self::Toml(&NPM, &["", "/install"]),
             "config" | "config.toml" if is_in(".cargo") => Self::Toml(&CARGO, &["", "/build", "/http"]),
             "uv.toml" => Self::UvToml,
@@ -188,7 +200,11 @@ impl Syntax {
                 let document = from_toml(&text).ok()?;
                 Some(settings_of_uv(&document, "").chain(PYTHON.in_tables(&document, &["/pip"])).collect())
             }
-            // A lock file that cannot be parsed is reported when its packages are read.
+            // A lock file or a manifest that cannot be parsed is reported when its packages are read.
+            Self::Json(keys, table) => Some(keys.in_tables(&from_json(&text).unwrap_or_default(), &[table])),
+            Self::PnpmLock => {
+                Some(from_yaml(&text).unwrap_or_default().iter().flat_map(|document| NPM_LOCK.in_tables(document, &[""])).collect())
+            }
             Self::UvLock => Some(settings_in_lock_of_uv(&from_toml(&text).unwrap_or_default())),
             // Any other line can change the value, through a variable or through quotes.
             Self::Environment => {

@@ -66,7 +66,7 @@ const FOREIGN: [&str; 38] = [
 ];
 
 /// The names of package clients and their manifests.
-const CLIENTS: [&str; 11] = ["bun", "cargo", "npm", "package", "pdm", "pip", "pnpm", "poetry", "pyproject", "uv", "yarn"];
+const CLIENTS: [&str; 12] = ["bun", "cargo", "npm", "package", "pdm", "pip", "pnpm", "poetry", "pyproject", "uv", "vlt", "yarn"];
 /// The extensions of a project's own code, which reviewers read in the diff.
 const CODE: [&str; 6] = ["go", "js", "py", "rs", "sh", "ts"];
 
@@ -112,7 +112,14 @@ pub(crate) fn is_look_alike(path: &Path) -> bool {
     let is_lock = words.iter().any(|word| ["lock", "lockb", "lockfile", "shrinkwrap"].contains(word)) && !CODE.contains(&last);
     let is_of_client =
         if name.starts_with('.') { names_client(first) } else { CLIENTS.contains(&first) && words.len() > 1 && !CODE.contains(&last) };
-    (is_lock || is_of_client) && last != "md" && kind(path).is_none() && !is_settings_file(path)
+    (is_lock || is_of_client || is_installed_by_yarn(path)) && last != "md" && kind(path).is_none() && !is_settings_file(path)
+}
+
+/// Returns whether a file belongs to the installation that a project of Yarn 2 or later may commit: its loader, or a package in its cache.
+pub(crate) fn is_installed_by_yarn(path: &Path) -> bool {
+    let is_in_cache = path.parent().is_some_and(|directory| directory.ends_with(".yarn/cache"));
+    (is_in_cache && path.extension().is_some_and(|extension| extension == "zip"))
+        || path.file_name().is_some_and(|name| name.to_string_lossy().starts_with(".pnp."))
 }
 
 /// Returns whether the first word of a hidden file's name is that of a package client, as in `.npmfile` but not in `.npmignore`.

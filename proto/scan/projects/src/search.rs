@@ -15,7 +15,7 @@ use crate::boundary::Boundary;
 use crate::exclusion::{Exclusion, matcher};
 use crate::ignored::IgnoreFiles;
 use crate::locks::{Locks, script_of};
-use crate::names::{Kind, is_look_alike, is_no_project, is_searched_lock, is_unknown_lock, kind};
+use crate::names::{Kind, is_installed_by_yarn, is_look_alike, is_no_project, is_searched_lock, is_unknown_lock, kind};
 use crate::read::is_missing;
 use crate::sparse::{LeftOut, Sparse};
 use crate::tracked::Tracked;
@@ -220,8 +220,8 @@ impl Root {
         excluded_manifests.retain(|file| matches!(kind(&file.path), Some(Kind::Manifest(_))));
         let manifests = compared.iter().filter(|file| matches!(kind(&file.path), Some(Kind::Manifest(_))));
         let projects: BTreeSet<_> = manifests.map(|file| file.path.parent()).collect();
-        let is_unread =
-            |path: &&PathBuf| is_look_alike(path) && projects.contains(&path.parent()) && files.iter().all(|file| file.path != **path);
+        let is_of_project = |path: &Path| projects.contains(&path.parent()) || (self.is_for_changes && is_installed_by_yarn(path));
+        let is_unread = |path: &&PathBuf| is_look_alike(path) && is_of_project(path) && files.iter().all(|file| file.path != **path);
         let look_alikes = found.iter().filter(is_unread).map(|path| self.file_at(path.clone())).filter(|file| !is_excluded(file)).collect();
         Found { files, compared, look_alikes, excluded_manifests, excluded, ..Found::default() }
     }

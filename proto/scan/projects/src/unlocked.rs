@@ -15,7 +15,7 @@ use crate::coverage::Coverage;
 use crate::earlier::Earlier;
 use crate::locks::script_of;
 use crate::manifest::parse;
-use crate::names::{family, is_searched_lock, lock_family};
+use crate::names::{family, is_installed_by_yarn, is_searched_lock, lock_family};
 use crate::read::is_missing;
 use crate::removals::{Removal, loses_extras, may_need_less};
 use crate::review::{States, for_review, listed};
@@ -42,9 +42,11 @@ pub(crate) fn changes(states @ States { folder, now, then }: States<'_>, above: 
     let explained: BTreeSet<_> = outdated.items.iter().chain(&cargo.items).chain(&of_cargo).map(|item| item.file.clone()).collect();
     let mut seen = BTreeSet::new();
     let files = now.compared.iter().chain(&then.compared).chain(above).chain(&outdated.followed).filter(|file| seen.insert(&file.path));
-    let change_of =
-        |file: &File| if is_searched_lock(&file.path) { change_of_lock(file, folder) } else { change_of_settings(file, folder) };
-    let mut items: Vec<_> = files.filter_map(change_of).chain(outdated.items).chain(cargo.items).collect();
+    let changes_of = |file: &File| {
+        let of_lock = is_searched_lock(&file.path).then(|| change_of_lock(file, folder)).flatten();
+        of_lock.into_iter().chain(change_of_settings(file, folder))
+    };
+    let mut items: Vec<_> = files.flat_map(changes_of).chain(outdated.items).chain(cargo.items).collect();
     items.extend(
         of_removals(folder, now, &changed, &mut cargo.changes, notes).into_iter().chain(beyond::workspaces(folder, now, &coverage)),
     );
@@ -114,9 +116,15 @@ fn changed_look_alikes(states @ States { now, then, .. }: States<'_>) -> impl It
     let gone = then.look_alikes.iter().filter(is_gone).map(|file| File { sparse: now.sparse.clone(), ..file.clone() });
     let is_shared = move |file: &File| states.folder.open(&file.path).is_ok() || Tracked::has(&file.path);
     let changed = now.look_alikes.iter().cloned().chain(gone).filter(move |file| !states.is_unchanged(file) && is_shared(file));
-    let reason =
-        "the scan cannot read it, and its name suggests that it decides what is installed: review it, or exclude it in quorate.toml";
-    changed.map(|file| for_review(&file, reason.to_owned()))
+    changed.map(|file| {
+        let reason = if is_installed_by_yarn(&file.path) {
+            "Yarn loads packages from it, and the scan cannot compare it with the registry: run `yarn install --immutable --check-cache` \
+             in CI, and exclude it in quorate.toml"
+        } else {
+            "the scan cannot read it, and its name suggests that it decides what is installed: review it, or exclude it in quorate.toml"
+        };
+        for_review(&file, reason.to_owned())
+    })
 }
 
 /// Returns an item for each Python script that still has dependencies, and has lost its lock file.

@@ -57,6 +57,11 @@ fn every_setting_counts_unless_it_is_known_to_be_harmless() {
         ("uv.toml", "sources = { lib = { index = 'ours' } }", "", true),
         ("uv.lock", "version = 1", "version = 1\n[options]\nfork-strategy = 'fewest'", true),
         ("uv.lock", "version = 1", "version = 1\nrevision = 3", false),
+        ("package.json", "{}", r#"{"pnpm": {"configDependencies": {"hooks": "1.0.0+sha512-AAAA"}}}"#, true),
+        ("package.json", "{}", r#"{"pnpm": {"onlyBuiltDependencies": ["lib"]}, "jest": {}}"#, false),
+        ("web/pnpm-lock.yaml", "lockfileVersion: '9.0'\nimporters: {}", "lockfileVersion: '9.0'\nimporters: {}\nnextYear: 1", true),
+        ("package-lock.json", &lock, &lock.replacen('{', r#"{"nextYear": 1,"#, 1), true),
+        ("package-lock.json", &lock, &lock.replacen('{', r#"{"name": "app", "requires": true,"#, 1), false),
         (".env", "", "REGISTRY=images.example", false),
         (".env", "", "export BUN_CONFIG_REGISTRY=https://registry.example/", true),
     ] {
@@ -67,7 +72,8 @@ fn every_setting_counts_unless_it_is_known_to_be_harmless() {
 #[test]
 fn an_unread_file_beside_a_manifest_counts_if_it_is_named_like_a_lock_file_or_a_client() {
     let files = [("package.json", "{}"), ("package-lock.json", &npm_lock("1.2.0", ""))];
-    for path in ["aube-lock.yaml", "Other.LOCK", ".npm-extension.mjs", "package.yaml", "yarn.config.cjs"] {
+    for path in ["aube-lock.yaml", "Other.LOCK", ".npm-extension.mjs", "package.yaml", "yarn.config.cjs", ".pnp.cjs", ".yarn/cache/lib.zip"]
+    {
         assert!(is_reported(&files, path, "one", "two"), "{path}");
     }
     for path in [".npmignore", "lock.js", "block.json", "bundle.json", "package.md", "docs/aube-lock.yaml"] {
