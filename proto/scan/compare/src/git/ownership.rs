@@ -255,16 +255,18 @@ impl Components {
     /// Returns whether a prefix that describes no package may be an arbitrary component name of the wanted package.
     ///
     /// The prefix must not be a scoped package name, a directory or another ecosystem. Either the package's manifest has the version, or
-    /// there is no sibling that the prefix could stand for.
+    /// it leaves the version to a tool and there is no sibling that the prefix could stand for.
     fn may_presume(&self, prefix: &str) -> bool {
         let words = label(prefix);
         let named: Vec<_> = ECOSYSTEMS.iter().filter(|ecosystem| words.iter().any(|word| ecosystem.is_called(word))).collect();
         let may_be_meant = |package: &Component| named.is_empty() || package.ecosystem.is_some_and(|own| named.contains(&own));
         let names_something = prefix.starts_with('@') || self.directories.iter().any(|directory| ends_path(directory, &words));
-        !names_something
-            && self.wanted.directory.is_some()
-            && may_be_meant(&self.wanted)
-            && (self.wanted.version == DeclaredVersion::Wanted || !self.siblings.iter().any(may_be_meant))
+        let is_unambiguous = match self.wanted.version {
+            DeclaredVersion::Wanted => true,
+            DeclaredVersion::Dynamic => !self.siblings.iter().any(may_be_meant),
+            DeclaredVersion::Other => false,
+        };
+        !names_something && self.wanted.directory.is_some() && may_be_meant(&self.wanted) && is_unambiguous
     }
 
     /// Returns the index in `all` of the wanted package's tag with the highest version below that of `tag`.

@@ -62,6 +62,11 @@ impl Search<'_> {
                 return Ok(Some(Miss::MovedTag { tag: name, why: why.to_string() }));
             }
         };
+        let wanted = self.inspector.wanted;
+        let is_rewritten = wanted.manifest.as_committed().is_some();
+        if is_rewritten && TagName::parse(&tag.name).is_some_and(|parsed| parsed.is_major_of(&wanted.version)) {
+            return Ok(Some(Miss::NoManifest { tag: name, why: "has only a major version, so it may be a moving tag".to_owned() }));
+        }
         if let Some(parsed) = TagName::parse(&tag.name).filter(|parsed| self.may_be_contested(*parsed, package, all))
             && let Owner::Other(why) = self.components(&inspection, package).await?.owner(parsed, &all.names)
         {

@@ -87,6 +87,11 @@ impl<'a> TagName<'a> {
         self.version == version || (self.version.contains('.') && rule.is_same(self.version, version))
     }
 
+    /// Returns whether the tag has only the first number of `version`, as `v2` does for `2.0.0`.
+    pub(super) fn is_major_of(self, version: &str) -> bool {
+        version.split_once('.').is_some_and(|(major, _)| major == self.version)
+    }
+
     /// Returns the leading numbers of the version, by which tags are ordered. For example, `1.2.3-rc.1` gives `[1, 2, 3]`.
     pub(super) fn numbers(self) -> Vec<u64> {
         let leading = self.version.split(|c: char| !c.is_ascii_digit() && c != '.' && c != '_').next().unwrap_or_default();
