@@ -5,7 +5,7 @@ use quorate_tests::project::{Lock, Pin, Reply, World};
 use quorate_tests::releases::{committed, git, wheel_of};
 use serde_json::{Value, json};
 
-use crate::first_package;
+use crate::{first_package, scan};
 
 const CODE: &str = "reviewed();\n";
 
@@ -82,6 +82,23 @@ fn a_tag_counts_for_the_commit_that_only_sets_the_version() {
 }
 
 #[test]
+fn the_uploader_cannot_borrow_an_unrelated_tag_by_choosing_its_version() {
+    let result_with = |tag: &str, version| {
+        let mut world = with_history(Lock::Npm, true);
+        let repository = world.path("forge/bravo");
+        committed(&repository, &[("CHANGELOG.md", "New.\n")], 300);
+        git(&repository, &["tag", tag]);
+        let pin = upload(&mut world, version, true, 5);
+        world.pin(&[pin]);
+        result(&world)
+    };
+    assert_eq!(result_with("v1.3.0", "1.3.0"), "pass");
+    for (tag, version) in [("docs-v1.3.0", "1.3.0"), ("other@1.3.0", "1.3.0"), ("v2", "2.0.0")] {
+        assert_eq!(result_with(tag, version), "fail", "{tag}");
+    }
+}
+
+#[test]
 fn an_install_script_in_a_tagged_commit_of_another_branch_is_no_trust_downgrade() {
     for (is_on_branch, expected) in [(true, "pass"), (false, "hold")] {
         let mut world = with_history(Lock::Npm, false);
@@ -97,6 +114,23 @@ fn an_install_script_in_a_tagged_commit_of_another_branch_is_no_trust_downgrade(
         let pin = world.upload_with("bravo", "1.2.0", CODE, &[("package.json".to_owned(), text)], 20);
         world.pin(&[pin]);
         assert_eq!(result(&world), format!("{expected} install-script off-branch"));
+    }
+}
+
+#[test]
+fn the_report_offers_no_bulk_acceptance_while_a_young_release_has_a_strong_signal() {
+    let mut world = with_history(Lock::Npm, true);
+    world.tag("bravo", "1.2.0", CODE, 1);
+    let unchecked = upload(&mut world, "1.2.0", true, 1);
+    let (old, first) = (world.release("alpha", "1.0.0", 300), world.release("delta", "1.0.0", 1));
+    for (pins, ending) in [
+        ([&unchecked, &old], "To accept the 1 hold that would expire anyway, run the same command with --accept-holds"),
+        ([&unchecked, &first], "Begin with what may be a recent hijack: delta@1.0.0"),
+        ([&old, &first], "Scan again after"),
+    ] {
+        world.pin(&pins.map(Pin::clone));
+        let (code, screen, notes) = scan(&world, &[]);
+        assert!(code == Some(3) && screen.contains(ending), "{screen}{notes}");
     }
 }
 

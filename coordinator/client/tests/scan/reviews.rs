@@ -106,8 +106,6 @@ fn one_command_accepts_the_holds_that_would_expire_and_nothing_else() {
     let (mut world, mut pins) = World::upgraded(Lock::Npm);
     pins.extend([world.release("delta", "1.0.0", 5), world.release("echo", "1.0.0", 1)]);
     world.pin(&pins);
-    let (_, screen, _) = scan(&world, &[]);
-    assert!(screen.contains("To accept the 2 holds that would expire anyway, run the same command with --accept-holds"), "{screen}");
     world.hijack(&mut pins);
     for options in [&["--accept-holds"][..], &[]] {
         let (code, screen, notes) = scan(&world, options);

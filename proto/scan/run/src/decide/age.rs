@@ -8,11 +8,12 @@ use quorate_tally::State;
 use quorate_tally::conclusion::Caveat;
 
 use super::Criteria;
+use crate::collect::findings::CheckedFile;
 use crate::collect::package::PackageFacts;
 use crate::collect::tenure::Tenure;
 use crate::settings::options::Mode;
 
-/// What age says about a failure, or about a hold that time does not end.
+/// What age says about a failure, about a hold that time does not end, or about a young release with a strong risk signal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum FindingAge {
     /// The release is not known to be older than every cooldown, so it must be accepted on its own.
@@ -32,8 +33,10 @@ impl FindingAge {
     pub(super) fn of(facts: &PackageFacts<'_>, result: &PackageResult, criteria: &Criteria<'_>) -> Option<Self> {
         let RowState::Verdict(state) = result.state() else { return None };
         let never_expires = result.details.departure == Some(Weight::Downgraded) || result.details.caveat >= Some(Caveat::TooDifferent);
-        if result.outcome() != Outcome::Violated && !(result.outcome() == Outcome::NotEnoughEvidence && never_expires) {
-            return None;
+        let is_held = result.outcome() == Outcome::NotEnoughEvidence;
+        if result.outcome() != Outcome::Violated && !(is_held && never_expires) {
+            let has_strong_signal = facts.files.iter().flat_map(CheckedFile::signals).any(|signal| !signal.kind.is_weak());
+            return (is_held && has_strong_signal && facts.tenure == Tenure::Young).then_some(Self::Young);
         }
         let is_about_files =
             |reason: &Reason| matches!(reason, Reason::Verdict { .. } | Reason::SignalInOtherFile(_) | Reason::FileNotInstalled(_));

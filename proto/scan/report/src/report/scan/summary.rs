@@ -139,7 +139,7 @@ impl<'a> Summary<'a> {
             _ if is_whole && commands.len() > expiring.len().max(1) => result
                 .then(format!(" To accept all {} after a review, run the same command with ", count(commands.len(), "finding")))
                 .quoting(format!("--accept-all={}", findings_id(commands.into_iter()))),
-            Some(_) if is_whole && self.packages.len() > 1 => {
+            Some(_) if is_whole && young.is_empty() && self.packages.len() > 1 => {
                 let holds = count(expiring.len(), "hold");
                 result
                     .then(format!(" To accept the {holds} that would expire anyway, run the same command with "))
