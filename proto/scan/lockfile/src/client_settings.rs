@@ -200,11 +200,9 @@ impl Syntax {
                 let document = from_toml(&text).ok()?;
                 Some(settings_of_uv(&document, "").chain(PYTHON.in_tables(&document, &["/pip"])).collect())
             }
-            // A lock file or a manifest that cannot be parsed is reported when its packages are read.
-            Self::Json(keys, table) => Some(keys.in_tables(&from_json(&text).unwrap_or_default(), &[table])),
-            Self::PnpmLock => {
-                Some(from_yaml(&text).unwrap_or_default().iter().flat_map(|document| NPM_LOCK.in_tables(document, &[""])).collect())
-            }
+            Self::Json(keys, table) => Some(keys.in_tables(&from_json(&text).ok()?, &[table])),
+            Self::PnpmLock => Some(from_yaml(&text).ok()?.iter().flat_map(|document| NPM_LOCK.in_tables(document, &[""])).collect()),
+            // A lock file that cannot be parsed is reported when its packages are read.
             Self::UvLock => Some(settings_in_lock_of_uv(&from_toml(&text).unwrap_or_default())),
             // Any other line can change the value, through a variable or through quotes.
             Self::Environment => {

@@ -58,6 +58,7 @@ fn every_setting_counts_unless_it_is_known_to_be_harmless() {
         ("uv.lock", "version = 1", "version = 1\n[options]\nfork-strategy = 'fewest'", true),
         ("uv.lock", "version = 1", "version = 1\nrevision = 3", false),
         ("package.json", "{}", r#"{"pnpm": {"configDependencies": {"hooks": "1.0.0+sha512-AAAA"}}}"#, true),
+        ("package.json", "{}", r#"{"onlyNodeParses": 1e999, "pnpm": {"configDependencies": {"hooks": "1"}}}"#, true),
         ("package.json", "{}", r#"{"pnpm": {"onlyBuiltDependencies": ["lib"]}, "jest": {}}"#, false),
         ("web/pnpm-lock.yaml", "lockfileVersion: '9.0'\nimporters: {}", "lockfileVersion: '9.0'\nimporters: {}\nnextYear: 1", true),
         ("package-lock.json", &lock, &lock.replacen('{', r#"{"nextYear": 1,"#, 1), true),
