@@ -29,6 +29,10 @@ impl Location {
         Self { config: Some(config), dir: None }
     }
 
+    pub(super) const fn of_dir(dir: PathBuf) -> Self {
+        Self { config: None, dir: Some(dir) }
+    }
+
     /// Returns the path of the configuration file.
     pub fn config(&self) -> anyhow::Result<PathBuf> {
         let Some(dir) = self.dir.as_ref().filter(|dir| *dir != Path::new(DATA)) else {

@@ -7,6 +7,7 @@ use anyhow::Context as _;
 use clap::{Args, Subcommand, ValueEnum};
 use quorate_proto::{Digest, FileName, Purl};
 
+use super::Location;
 use crate::store::files::Paths;
 use crate::verdicts::drill::{Asked, DrillView, Status, Wrong, ask};
 
@@ -16,8 +17,12 @@ const REASON: &str = "its content is not what its source gives";
 /// Arguments of `drill`.
 #[derive(Debug, Args)]
 pub struct Arguments {
-    #[command(flatten)]
-    location: super::Location,
+    /// The data directory of the running coordinator.
+    #[arg(long, global = true, default_value = ".")]
+    dir: PathBuf,
+    /// The configuration file, in place of --dir.
+    #[arg(long, value_name = "FILE", global = true, conflicts_with = "dir")]
+    config: Option<PathBuf>,
     /// The output format.
     #[arg(long, global = true, value_enum, default_value_t = Format::Human)]
     format: Format,
@@ -70,7 +75,8 @@ pub fn run(arguments: Arguments) -> anyhow::Result<()> {
         Step::Open { id } => Asked::Open { id },
         Step::List => Asked::List,
     };
-    let drills = ask(&Paths::new(&arguments.location.data_dir()?), &asked)?;
+    let location = arguments.config.map_or_else(|| Location::of_dir(arguments.dir), Location::of_config);
+    let drills = ask(&Paths::new(&location.data_dir()?), &asked)?;
     match arguments.format {
         Format::Json => println!("{}", serde_json::json!({ "schemaVersion": 1, "command": "drill", "drills": drills })),
         Format::Human => print!("{}", human(&drills)),
