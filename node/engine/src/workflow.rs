@@ -24,6 +24,8 @@ const FOLDER: &str = ".github/workflows";
 /// Most workflow files that are read, and the largest file.
 const FILES_MAX: usize = 64;
 const FILE_BYTES_MAX: u64 = 256 << 10;
+/// The action whose work a node does itself, with the settings and the images of its version.
+pub(crate) const CIBUILDWHEEL: &str = "pypa/cibuildwheel";
 /// Parts of the names of actions that prepare the runner.
 const RUNNER_ACTIONS: [&str; 8] = ["actions/", "github/", "setup", "install", "cache", "harden", "token", "checkout"];
 

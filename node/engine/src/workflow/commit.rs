@@ -12,7 +12,9 @@ use serde_json::{Map, Value};
 
 use super::publish::is_mentioned;
 use super::scope::{Scope, may_be_hint};
-use super::{FILE_BYTES_MAX, FOLDER, Publication, Work, is_yaml, jobs, prepares_runner, publications_in, text_of, workflows_among};
+use super::{
+    CIBUILDWHEEL, FILE_BYTES_MAX, FOLDER, Publication, Work, is_yaml, jobs, prepares_runner, publications_in, text_of, workflows_among,
+};
 
 /// Most files that are read. Those near the top come first.
 const TEXTS_MAX: usize = 512;
@@ -67,6 +69,7 @@ impl Texts {
         for step in self.publications(kind).iter().take(1).flat_map(Publication::jobs).flat_map(|job| &job.steps) {
             if let Work::Uses { action, reference, inputs } = &step.work
                 && !prepares_runner(action)
+                && action != CIBUILDWHEEL
             {
                 parts.insert(Part { name: format!("the action {action}@{reference}"), content: format!("{inputs:?}") });
             }

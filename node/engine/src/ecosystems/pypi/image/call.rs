@@ -10,10 +10,9 @@ use super::options::selects;
 use super::tags::Tags;
 use crate::ecosystems::pypi::hints::Hints;
 use crate::ecosystems::pypi::plan::requirement;
-use crate::workflow::{Command, Job, Publication, Step, Texts, Variables, Work, inside};
+use crate::workflow::{CIBUILDWHEEL, Command, Job, Publication, Step, Texts, Variables, Work, inside};
 
 pub(super) const NAME: &str = "cibuildwheel";
-const ACTION: &str = "pypa/cibuildwheel";
 /// Options of the command that take a value.
 const WITH_VALUE: [&str; 6] = ["platform", "archs", "output-dir", "config-file", "only", "enable"];
 /// Parts of the names of jobs that build for other systems.
@@ -48,7 +47,9 @@ impl<'a> Call<'a> {
 
     fn at(job: &'a Job, place: usize) -> Option<Self> {
         match &job.steps[place].work {
-            Work::Uses { action, inputs, .. } => (action == ACTION).then(|| Self { job, place, command: None, inputs: inputs.clone() }),
+            Work::Uses { action, inputs, .. } => {
+                (action == CIBUILDWHEEL).then(|| Self { job, place, command: None, inputs: inputs.clone() })
+            }
             Work::Run { commands, .. } => {
                 commands.iter().find_map(|command| Some(Self { job, place, command: Some(command), inputs: arguments(&command.words)? }))
             }
