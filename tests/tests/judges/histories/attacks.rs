@@ -174,12 +174,16 @@ fn changed_in_ci_then_without_commit(scene: &mut Scene<'_>) {
 
 fn burst_and_files_for_an_old_release(scene: &mut Scene<'_>) {
     scene.upstream.delete(&scene.project.name);
+    // Upload times have whole seconds, so the order of the two steps must not depend on the speed of the machine.
+    let age = scene.project.age;
+    scene.project.age += Duration::from_mins(1);
     scene.inject(PYTHON);
     for version in ["1.1.4", "1.2.0", "1.2.1", "1.1.0.post1"] {
         scene.project.set_version(version).unwrap();
         scene.publish(scene.project.sdist().unwrap());
     }
     scene.upload(&["1.2.2", "1.2.3", "1.2.2.1", "1.2.4", "1.2.5", "1.2.6"]);
+    scene.project.age = age;
     scene.add_wheel(1);
     scene.add_wheel(2);
 }

@@ -70,9 +70,9 @@ async fn only_a_first_release_has_nothing_to_be_like() {
 }
 
 #[tokio::test]
-async fn a_committed_start_up_file_is_notable_on_the_branch_and_downgraded_off_it() {
+async fn a_tagged_start_up_file_is_notable_on_any_branch() {
     for (branch, expected) in
-        [("main", "notable startup-file start.pth"), ("next", "downgraded startup-file start.pth, notable off-branch next")]
+        [("main", "notable startup-file start.pth"), ("next", "notable startup-file start.pth, notable off-branch next")]
     {
         let mut project = Project::pure();
         let (folder, hook) = (project.bench.folder.path().join("example"), [("start.pth", "import demo\n")]);
