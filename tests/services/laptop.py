@@ -51,8 +51,12 @@ def check(company: Company, project: Path) -> None:
     company.run("git switch -q hijacked", project)
     for tokens in ("", f"{GIT_HOST}=expired"):
         without_access = {"QUORATE_CONFIG": "/dev/null", "QUORATE_GIT_TOKENS": tokens, "QUORATE_CACHE_DIR": f"{company.root}/other-cache"}
-        assert decisions(1, AFTER_COOLDOWN, **without_access) == ["error"] * len(PRIVATE) + ["fail"] * len(PUBLIC)
-    assert decisions(1) == decisions(1, AFTER_COOLDOWN) == ["fail"] * len(PACKAGES)
+        found = decisions(1, AFTER_COOLDOWN, QUORATE_OLD_FINDINGS="block", **without_access)
+        assert found == ["error"] * len(PRIVATE) + ["fail"] * len(PUBLIC), found
+    assert decisions(1) == decisions(1, AFTER_COOLDOWN, QUORATE_OLD_FINDINGS="block") == ["fail"] * len(PACKAGES)
+    # `quorate init` makes an old finding a warning, but only for a public package whose registry states upload times, which devpi does not.
+    old = [package for package in PUBLIC if package.kind == "npm"]
+    assert decisions(1, AFTER_COOLDOWN) == ["fail"] * (len(PACKAGES) - len(old)) + ["warn"] * len(old)
     screen = company.run("quorate scan --since main", project, code=1).stdout
     diffs = re.findall("quorate diff .*", screen)
     searches = re.findall("echo .* --against affected.txt", screen)
