@@ -119,7 +119,7 @@ fn changed_look_alikes(states @ States { now, then, .. }: States<'_>) -> impl It
     changed.map(|file| {
         let reason = if is_installed_by_yarn(&file.path) {
             "Yarn loads packages from it, and the scan cannot compare it with the registry: run `yarn install --immutable --check-cache` \
-             in CI, and exclude it in quorate.toml"
+             and then `git diff --exit-code` in CI, and exclude it in quorate.toml"
         } else {
             "the scan cannot read it, and its name suggests that it decides what is installed: review it, or exclude it in quorate.toml"
         };
