@@ -138,8 +138,26 @@ fn the_report_offers_no_bulk_acceptance_while_a_young_release_has_a_strong_signa
 fn a_late_wheel_with_unchecked_code_is_a_strong_signal_whatever_its_tag() {
     let world = World::new(Lock::Uv);
     world.tag("bravo", "1.0.0", CODE, 300);
-    let files = [("py3-none-any", 300), ("py2.py3-none-any", 5)].map(|(tags, days)| {
-        let (name, bytes) = (format!("bravo-1.0.0-{tags}.whl"), wheel_of("bravo", "1.0.0", &format!("generated({days})\n")));
+    pin_late_wheel(&world, ["generated(1)\n", "generated(2)\n"]);
+    assert!(result(&world).contains(" late-file"), "{}", result(&world));
+}
+
+#[test]
+fn an_added_wheel_cannot_take_its_code_from_another_commit_than_the_release() {
+    const LATER: &str = "later()\n";
+    for (first_code, expected) in [(CODE, "fail"), (LATER, "hold")] {
+        let world = World::new(Lock::Uv);
+        world.tag("bravo", "1.0.0", CODE, 302);
+        committed(&world.path("forge/bravo"), &[("bravo/__init__.py", LATER)], 301);
+        pin_late_wheel(&world, [first_code, LATER]);
+        assert_eq!(first_package(&world, &[]).1["status"], expected);
+    }
+}
+
+/// Publishes two wheels of one release with this code, and pins the second, which comes much later.
+fn pin_late_wheel(world: &World, [first, second]: [&str; 2]) {
+    let files = [("py3-none-any", first, 300), ("py2.py3-none-any", second, 5)].map(|(tags, code, days)| {
+        let (name, bytes) = (format!("bravo-1.0.0-{tags}.whl"), wheel_of("bravo", "1.0.0", code));
         let hashes = json!({ "sha256": Digest::of(&bytes).to_hex() });
         world.server.set(&name, Reply::Bytes(bytes));
         json!({ "filename": name, "url": format!("/{name}"), "hashes": hashes, "upload-time": quorate_tests::releases::ago(days) })
@@ -148,7 +166,6 @@ fn a_late_wheel_with_unchecked_code_is_a_strong_signal_whatever_its_tag() {
     world.server.set("simple/bravo/", Reply::Bytes(page.to_string().into_bytes()));
     committed(&world.path("project"), &[("requirements.txt", "")], 1);
     world.write("project/requirements.txt", &format!("bravo==1.0.0 --hash=sha256:{}\n", files[1]["hashes"]["sha256"].as_str().unwrap()));
-    assert!(result(&world).contains(" late-file"), "{}", result(&world));
 }
 
 #[test]

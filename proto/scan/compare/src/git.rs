@@ -445,7 +445,9 @@ impl Search<'_> {
         }
         let is_younger = |found: &Found| is_late(&found.inspection);
         self.rank(is_younger);
-        self.found.truncate(CANDIDATES_MAX);
+        // The tag stays a candidate, because another file of the release may need it.
+        let mut places = 0..;
+        self.found.retain(|found| places.next() < Some(CANDIDATES_MAX) || found.tag.is_some());
         let mut candidates = Vec::new();
         for found in &self.found {
             candidates

@@ -8,6 +8,7 @@
 
 mod earlier;
 mod moves;
+mod one_commit;
 mod prefetch;
 mod rerelease;
 mod rivals;
@@ -164,6 +165,12 @@ impl ReleaseHistory {
     /// Finds the release's commit, and returns it with a [`RepositoryStatus`] that says whether earlier releases came from the same
     /// repository.
     pub(super) async fn locate(&mut self) -> Result<(Located, RepositoryStatus), InspectError> {
+        let (mut located, repository) = Box::pin(self.locate_own_file()).await?;
+        Box::pin(self.agree_with_other_files(&mut located)).await?;
+        Ok((located, repository))
+    }
+
+    async fn locate_own_file(&mut self) -> Result<(Located, RepositoryStatus), InspectError> {
         let defined = self.artifact.release.settings.get(&Field::Repository);
         if defined.is_some() || self.is_first() {
             self.established = defined.map_or_else(|| self.named().to_vec(), |address| vec![address.clone()]);

@@ -2,8 +2,6 @@
 //!
 //! The search also handles projects whose release tooling sets the version at publish time, or generates the whole manifest.
 
-use std::collections::HashSet;
-
 use quorate_proto::result::FoundBy;
 use quorate_registries::attestation::Attestation;
 use quorate_rules::commit_files::CommitReader as _;
@@ -271,7 +269,7 @@ async fn has_only_the_code(commit: &Candidate, wanted: &Wanted<'_>) -> Result<bo
         return Ok(false);
     }
     let entries = commit.listing().await?.unwrap_or_default().entries;
-    let ids: HashSet<_> = entries.iter().map(|entry| &entry.id).collect();
+    let ids = entries.iter().map(|entry| entry.id.as_str()).collect();
     let is_code = |file: &&PublishedMember| !is_inert(&file.path, b"") && !wanted.manifest.files().contains(&file.path.as_str());
-    Ok(wanted.members.iter().filter(is_code).all(|file| [&file.blob].into_iter().chain(&file.lf_blob).any(|id| ids.contains(id))))
+    Ok(wanted.members.iter().filter(is_code).all(|file| file.is_among(&ids)))
 }

@@ -28,6 +28,13 @@ pub struct PublishedMember {
     pub executable: bool,
 }
 
+impl PublishedMember {
+    /// Returns whether one of these blobs has the file's content, apart from line endings.
+    pub(crate) fn is_among(&self, ids: &HashSet<&str>) -> bool {
+        [&self.blob].into_iter().chain(&self.lf_blob).any(|id| ids.contains(id.as_str()))
+    }
+}
+
 /// The blob ID of an empty file. Almost every repository contains one, so a match proves nothing.
 pub(super) const EMPTY_BLOB: &str = "e69de29bb2d1d6434b8b29ae775ad8c2e48c5391";
 /// Source directory prefixes that packaging tools strip from file paths.
