@@ -88,3 +88,15 @@ fn one_step_accepts_the_reviewed_findings_but_none_that_has_appeared_since() {
     let (code, screen, _) = scan(&world, &[option]);
     assert!(code == Some(1) && screen.contains("1 failed, 2 passed"), "{screen}");
 }
+
+#[test]
+fn one_step_leaves_out_a_young_release_with_a_strong_signal() {
+    let mut world = with_mismatches(&[("alpha", 400), ("bravo", 400)]);
+    let (_, screen, _) = scan(&world, &[]);
+    let option = screen.split_whitespace().find(|word| word.starts_with("--accept-all=")).unwrap_or_else(|| panic!("{screen}"));
+    let [alpha, bravo] = ["alpha", "bravo"].map(|name| world.upload(name, "1.1.0", INJECTED, 400));
+    let first_release = world.release("delta", "1.0.0", 1);
+    world.pin(&[alpha, bravo, first_release]);
+    let (code, screen, _) = scan(&world, &[option]);
+    assert!(code == Some(3) && screen.contains("HOLD  delta") && screen.contains("2 passed"), "{screen}");
+}

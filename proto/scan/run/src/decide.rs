@@ -32,6 +32,7 @@ use crate::select::actions::Problem;
 use crate::settings::accepted::{Acceptance, Accepted};
 use crate::settings::file::OldFindings;
 use crate::settings::options::Mode;
+use crate::settings::standards::SignalRules;
 use crate::work::failure::{Cause, Failure};
 pub(crate) use age::FindingAge;
 
@@ -63,6 +64,7 @@ pub(crate) struct Criteria<'a> {
     pub(crate) old_findings: OldFindings,
     /// The cooldowns, and the options that let packages pass without a verification.
     pub(crate) tolerance: Tolerance<'a>,
+    pub(crate) signal_rules: SignalRules<'a>,
     pub(crate) accepted: &'a Accepted,
     pub(crate) baseline: &'a Baseline,
 }

@@ -229,6 +229,7 @@ fn criteria<'a>(project: &'a Project, accepted: &'a Accepted) -> Criteria<'a> {
         is_of_change,
         old_findings: standards.old_findings,
         tolerance: standards.tolerance(),
+        signal_rules: standards.signal_rules(),
         accepted,
         baseline: &project.baseline,
     }

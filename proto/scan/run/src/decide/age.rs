@@ -3,7 +3,7 @@
 //! No rule about files can tell the two apart, because both releases really differ from their repositories.
 
 use quorate_proto::track_record::Weight;
-use quorate_report::{Outcome, PackageResult, Reason, RowState};
+use quorate_report::{Outcome, PackageResult, Reason, RowState, SignalStrength};
 use quorate_tally::State;
 use quorate_tally::conclusion::Caveat;
 
@@ -35,7 +35,8 @@ impl FindingAge {
         let never_expires = result.details.departure == Some(Weight::Downgraded) || result.details.caveat >= Some(Caveat::TooDifferent);
         let is_held = result.outcome() == Outcome::NotEnoughEvidence;
         if result.outcome() != Outcome::Violated && !(is_held && never_expires) {
-            let has_strong_signal = facts.files.iter().flat_map(CheckedFile::signals).any(|signal| !signal.kind.is_weak());
+            let mut strengths = facts.files.iter().flat_map(CheckedFile::signals).map(|signal| criteria.signal_rules.strength(signal));
+            let has_strong_signal = strengths.any(|strength| matches!(strength, SignalStrength::Strong | SignalStrength::Downgrade));
             return (is_held && has_strong_signal && facts.tenure == Tenure::Young).then_some(Self::Young);
         }
         let is_about_files =

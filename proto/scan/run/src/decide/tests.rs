@@ -159,6 +159,7 @@ fn decision_about(facts: &[Fact]) -> (Decision, &'static str) {
         is_of_change: false,
         old_findings: OldFindings::Block,
         tolerance,
+        signal_rules: SignalRules { cooldowns: &cooldowns, wait: rules.wait() },
         accepted: &Accepted::default(),
         baseline: &Baseline::default(),
     };

@@ -33,7 +33,7 @@ pub(super) fn of(decided: &Decided<'_>, project: &Project, baseline: Option<&Pat
         assessment.unchecked_kind = Some("patched");
     }
     for signal in facts.files.iter().flat_map(CheckedFile::signals) {
-        let signal = Signal::new(signal.kind, project.standards.strength(signal), signal.subject.clone());
+        let signal = Signal::new(signal.kind, project.standards.signal_rules().strength(signal), signal.subject.clone());
         if !assessment.signals.contains(&signal) {
             assessment.signals.push(signal);
         }

@@ -40,7 +40,7 @@ pub(super) fn describe(assessment: &mut Assessment, decided: &Decided<'_>, netwo
     let compared = files.iter().filter(|file| kind_of(file) == Some(AttestationKind::Comparison));
     let kinds: BTreeSet<_> = compared.filter_map(|file| network.signals_of(package, &file.conclusion)).flatten().collect();
     for kind in kinds {
-        let strength = standards.strength_of_kind(kind);
+        let strength = standards.signal_rules().strength_of_kind(kind);
         assessment.signals.push(Signal::new(kind, strength, None));
         if strength == SignalStrength::Warning {
             assessment.explanation.push(Prose::new(format!("Operators report a risk signal: {}.", kind.description())));

@@ -131,7 +131,21 @@ impl Standards {
         Some(changes.project.items.into_iter().map(|item| (item.file, item.entry.purl)).collect())
     }
 
-    pub(crate) fn strength(&self, signal: &Departure) -> SignalStrength {
+    pub(crate) fn signal_rules(&self) -> SignalRules<'_> {
+        SignalRules { cooldowns: &self.cooldowns, wait: self.rules.wait() }
+    }
+}
+
+/// The settings that decide how strong a risk signal is.
+#[derive(Clone, Copy)]
+pub(crate) struct SignalRules<'a> {
+    pub(crate) cooldowns: &'a Cooldowns,
+    /// The default cooldown of a strong signal.
+    pub(crate) wait: Duration,
+}
+
+impl SignalRules<'_> {
+    pub(crate) fn strength(self, signal: &Departure) -> SignalStrength {
         match signal.weight {
             Weight::Downgraded => SignalStrength::Downgrade,
             Weight::Notable => self.strength_of_kind(signal.kind),
@@ -139,8 +153,8 @@ impl Standards {
     }
 
     /// Returns the strength of a risk signal that is not a trust downgrade.
-    pub(crate) fn strength_of_kind(&self, kind: DepartureKind) -> SignalStrength {
-        if self.cooldowns.for_signal(kind, self.rules.wait()).is_zero() {
+    pub(crate) fn strength_of_kind(self, kind: DepartureKind) -> SignalStrength {
+        if self.cooldowns.for_signal(kind, self.wait).is_zero() {
             SignalStrength::Warning
         } else if kind.is_weak() {
             SignalStrength::Weak
