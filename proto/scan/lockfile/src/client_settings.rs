@@ -101,11 +101,12 @@ const UV_SOURCE: Harmless = Harmless("branch editable extra git group marker pac
 /// The keys at the top of `uv.lock`. uv discards all pins if the `options` differ from the project's settings.
 const UV_LOCK: Harmless =
     Harmless("conflicts manifest options package requiredmarkers requirespython resolutionmarkers revision supportedmarkers version");
-/// The keys at the top of the lock files of npm and pnpm.
+/// The keys at the top of the lock files of npm, pnpm and Bun, and in pnpm's `settings`. In `yarn.lock`, each such key is a package.
 const NPM_LOCK: Harmless = Harmless(
-    "catalogs dependencies dependenciesmeta devdependencies ignoredoptionaldependencies importers lockfileversion name \
-     neverbuiltdependencies onlybuiltdependencies optionaldependencies overrides packageextensionschecksum packages patcheddependencies \
-     pnpmfilechecksum requires settings snapshots specifiers time version",
+    "autoinstallpeers catalog catalogs configversion dedupepeers dependencies dependenciesmeta devdependencies excludelinksfromlockfile \
+     ignoredoptionaldependencies importers injectworkspacepackages lockfileversion name neverbuiltdependencies onlybuiltdependencies \
+     optionaldependencies overrides packageextensionschecksum packages patcheddependencies peerssuffixmaxlength pnpmfilechecksum requires \
+     settings snapshots specifiers time trusteddependencies version workspaces",
 );
 
 enum Syntax {
@@ -116,7 +117,8 @@ enum Syntax {
     Toml(&'static Harmless, &'static [&'static str]),
     /// The keys count in the object at this JSON pointer.
     Json(&'static Harmless, &'static str),
-    PnpmLock,
+    /// The lock file of pnpm, or that of Bun, whose trailing commas YAML allows.
+    YamlLock,
     UvToml,
     UvLock,
     /// A `.env` file, from which Bun takes its registry.
@@ -163,7 +165,7 @@ impl Syntax {
             ".yarnrc.yml" | "pnpm-workspace.yaml" => Self::Yaml(&NPM),
             "package.json" => Self::Json(&NPM, "/pnpm"),
             "package-lock.json" | "npm-shrinkwrap.json" => Self::Json(&NPM_LOCK, ""),
-            "pnpm-lock.yaml" => Self::PnpmLock,
+            name if name == "bun.lock" || name.strip_prefix("pnpm-lock.").is_some_and(|rest| rest.ends_with("yaml")) => Self::YamlLock,
             "bunfig.toml" => Self::Toml(&NPM, &["", "/install"]),
             "config" | "config.toml" if is_in(".cargo") => Self::Toml(&CARGO, &["", "/build", "/http"]),
             "uv.toml" => Self::UvToml,
@@ -201,7 +203,7 @@ impl Syntax {
                 Some(settings_of_uv(&document, "").chain(PYTHON.in_tables(&document, &["/pip"])).collect())
             }
             Self::Json(keys, table) => Some(keys.in_tables(&from_json(&text).ok()?, &[table])),
-            Self::PnpmLock => Some(from_yaml(&text).ok()?.iter().flat_map(|document| NPM_LOCK.in_tables(document, &[""])).collect()),
+            Self::YamlLock => Some(from_yaml(&text).ok()?.iter().flat_map(|lock| NPM_LOCK.in_tables(lock, &["", "/settings"])).collect()),
             // A lock file that cannot be parsed is reported when its packages are read.
             Self::UvLock => Some(settings_in_lock_of_uv(&from_toml(&text).unwrap_or_default())),
             // Any other line can change the value, through a variable or through quotes.

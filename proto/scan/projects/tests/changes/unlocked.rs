@@ -23,6 +23,7 @@ fn is_reported(files: &[(&str, &str)], path: &str, before: &str, after: &str) ->
 
 #[test]
 fn every_setting_counts_unless_it_is_known_to_be_harmless() {
+    let pnpm = "lockfileVersion: '9.0'\nimporters: {}\n";
     let lock = npm_lock("1.2.0", "");
     for (path, before, after, counts) in [
         (".npmrc", "", "save-exact=true\nfund = false\npublic-hoist-pattern[]=*\n//registry.example/:_authToken=${TOKEN}", false),
@@ -60,7 +61,12 @@ fn every_setting_counts_unless_it_is_known_to_be_harmless() {
         ("package.json", "{}", r#"{"pnpm": {"configDependencies": {"hooks": "1.0.0+sha512-AAAA"}}}"#, true),
         ("package.json", "{}", r#"{"onlyNodeParses": 1e999, "pnpm": {"configDependencies": {"hooks": "1"}}}"#, true),
         ("package.json", "{}", r#"{"pnpm": {"onlyBuiltDependencies": ["lib"]}, "jest": {}}"#, false),
-        ("web/pnpm-lock.yaml", "lockfileVersion: '9.0'\nimporters: {}", "lockfileVersion: '9.0'\nimporters: {}\nnextYear: 1", true),
+        ("web/pnpm-lock.yaml", pnpm, &format!("{pnpm}nextYear: 1"), true),
+        ("web/pnpm-lock.yaml", pnpm, &format!("{pnpm}settings: {{nextYear: 1}}"), true),
+        ("web/pnpm-lock.yaml", pnpm, &format!("{pnpm}settings: {{autoInstallPeers: true}}"), false),
+        ("web/pnpm-lock.topic.yaml", pnpm, &format!("{pnpm}nextYear: 1"), true),
+        ("web/bun.lock", r#"{"lockfileVersion": 1,}"#, r#"{"lockfileVersion": 1, "nextYear": 1,}"#, true),
+        ("web/bun.lock", r#"{"lockfileVersion": 1,}"#, r#"{"lockfileVersion": 1, "configVersion": 1, "workspaces": {},}"#, false),
         ("package-lock.json", &lock, &lock.replacen('{', r#"{"nextYear": 1,"#, 1), true),
         ("package-lock.json", &lock, &lock.replacen('{', r#"{"name": "app", "requires": true,"#, 1), false),
         (".env", "", "REGISTRY=images.example", false),
