@@ -188,7 +188,7 @@ fn what_was_not_read_has_a_row_and_never_passes() {
     }
     let good = ("requirements.txt", "good==1.0.0");
     for (name, text, code, place) in [
-        ("yarn.lock", "good@1:\n  version \"1.0.0\"\n<<<<<<< HEAD\n", 3, "yarn.lock:3"),
+        ("yarn.lock", "good@file:good:\n  version \"1.0.0\"\n<<<<<<< HEAD\n", 3, "yarn.lock:3"),
         (
             "package-lock.json",
             "{\"packages\": {\"node_modules/good\": {\"version\": \"1.0.0\"},\n\"node_modules/a\": 7}}",

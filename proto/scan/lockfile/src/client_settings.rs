@@ -73,8 +73,8 @@ const NPM: Harmless = Harmless(
      catalog* cleanupunusedcatalogs color compressionlevel dedupe* defaultsemverrangeprefix email enablecolors enableglobalcache \
      enablehardenedmode enableimmutableinstalls enableinlinebuilds enableprepostscripts enableprogressbars enablescripts enabletelemetry \
      enabletips engines* exact fetchretr* fetchtimeout fund gitchecks gittagversion hoist* httptimeout ignoredbuiltdependencies \
-     ignoreengines ignorescripts ignoreworkspacerootcheck init* install legacypeerdeps linkworkspacepackages lockfileversion logfilters \
-     loglevel maxsockets message minimumreleaseage* minreleaseage networktimeout neverbuiltdependencies nmhoistinglimits nmmode \
+     ignoreengines ignorescripts ignoreworkspacerootcheck init* install legacypeerdeps linker linkworkspacepackages lockfileversion \
+     logfilters loglevel maxsockets message minimumreleaseage* minreleaseage networktimeout neverbuiltdependencies nmhoistinglimits nmmode \
      nodelinker npmalwaysauth npmaudit* npmauth* npmminimalagegate npmpublish* onlybuiltdependencies overrides packageextensions packages \
      patcheddependencies peerdependencyrules pnpmode preferdedupe preferoffline preferworkspacepackages progress provenance \
      publichoistpattern publishbranch save* shamefullyhoist shellemulator sideeffectscache signgit* strictdepbuilds strictpeer* \

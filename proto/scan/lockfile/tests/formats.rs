@@ -387,19 +387,14 @@ fn an_address_stands_out_where_most_packages_have_none() {
     );
     let bun =
         format!(r#"{{"lockfileVersion": 1, "packages": {{"a": ["a@1.0.0", "", {{}}, ""], "b": ["b@1.0.0", "{address}", {{}}, ""]}}}}"#);
-    let classic = format!("# yarn lockfile v1\n\na@1:\n  version \"1.0.0\"\n\nb@1:\n  version \"1.0.0\"\n  resolved \"{address}#SHA1\"\n");
     let berry = |key: &str| {
         format!(
             "__metadata:\n  version: 8\n\n\"a@npm:1\":\n  resolution: \"a@npm:1.0.0\"\n\n\"b@npm:1\":\n  resolution: \"b@npm:1.0.0::{key}={escaped}\"\n"
         )
     };
-    for (name, lock) in [
-        ("pnpm-lock.yaml", pnpm),
-        ("bun.lock", bun),
-        ("yarn.lock", classic),
-        ("yarn.lock", berry("__archiveUrl")),
-        ("yarn.lock", berry("%5F_archiveUrl")),
-    ] {
+    for (name, lock) in
+        [("pnpm-lock.yaml", pnpm), ("bun.lock", bun), ("yarn.lock", berry("__archiveUrl")), ("yarn.lock", berry("%5F_archiveUrl"))]
+    {
         assert_eq!(from_other_hosts(name, &lock), ["b evil.example"], "{lock}");
     }
 }
@@ -436,6 +431,7 @@ fn yarn_pnpm_and_bun() {
 
 wide@npm:string-width@^4:
   version "4.2.3"
+  resolved "https://registry.example/string-width/-/string-width-4.2.3.tgz"
 "#,
         &["pkg:npm/%40a/b@1.1.0 registry 2", "pkg:npm/string-width@4.2.3 registry 0 as wide"],
     );

@@ -8,6 +8,14 @@ use quorate_lockfile::project::installation;
 use quorate_lockfile::{patches, read};
 use serde_json::{Value, json};
 
+/// Gives each entry an address, without which Yarn ignores its version.
+fn resolved(lock: &str) -> String {
+    let blocks = lock
+        .split_inclusive('\n')
+        .map(|line| if line.starts_with("  version") { format!("{line}  resolved x.tgz\n") } else { line.into() });
+    blocks.collect::<String>().replace("x.tgz", "\"https://registry.example/a.tgz\"")
+}
+
 #[test]
 fn a_dependency_without_an_entry_in_yarn_1_is_not_read() {
     let others = "\"@c/d@1 || 2\", \"@c/d@^1.0.0\", e@:\n  version \"1.0.0\"\n";
@@ -22,8 +30,8 @@ fn a_dependency_without_an_entry_in_yarn_1_is_not_read() {
     ] {
         for list in ["dependencies", "optionalDependencies"] {
             let lock = format!("# yarn lockfile v1\n\na@1:\n  version \"1.0.0\"\n  {list}:\n    {dependency}\n\n{others}");
-            let lines: Vec<_> = read("yarn.lock", lock.as_bytes()).unwrap().faults.iter().map(|fault| fault.line).collect();
-            assert_eq!(lines, if is_locked { Vec::new() } else { vec![6] }, "{dependency}");
+            let lines: Vec<_> = read("yarn.lock", resolved(&lock).as_bytes()).unwrap().faults.iter().map(|fault| fault.line).collect();
+            assert_eq!(lines, if is_locked { Vec::new() } else { vec![7] }, "{dependency}");
         }
     }
 }
@@ -40,7 +48,7 @@ fn ignored_lines(manifest: &Value) -> Vec<usize> {
 }
 
 fn unread_lines(lock: &str, manifest: &Value) -> Vec<usize> {
-    let path = Path::new("yarn.lock");
+    let (path, lock) = (Path::new("yarn.lock"), &*resolved(lock));
     let open = |file: &Path| match file.to_str().unwrap() {
         "yarn.lock" => Ok(lock.into()),
         "package.json" => Ok(manifest.to_string().into_bytes()),

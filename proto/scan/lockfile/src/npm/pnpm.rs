@@ -90,6 +90,8 @@ struct Resolution {
 struct Snapshot {
     #[serde(default)]
     optional: bool,
+    #[serde(flatten)]
+    others: OtherKeys,
 }
 
 pub(crate) fn lock(text: &str) -> Result<Parts, String> {
@@ -160,13 +162,17 @@ fn of_document(lock: &Lock) -> Vec<Met> {
         },
         Dependency::Other(_) => Met::not_read(*line, "the dependency has no version"),
     });
-    let snapshots = lock.snapshots.0.iter().map(|(line, key, _)| unresolved(*line, split_key(key, &lock.lockfile_version)));
+    // pnpm merges a snapshot with its package, so a further key, such as `resolution`, can decide what is installed.
+    let snapshots = lock.snapshots.0.iter().map(|(line, key, snapshot)| match snapshot.others.0.keys().next() {
+        Some(other) => Met::not_read(*line, &format!("the snapshot has the key {other:?}, which pnpm does not write: run `pnpm install`")),
+        None => unresolved(*line, split_key(key, &lock.lockfile_version)),
+    });
     direct.chain(packages).chain(snapshots).collect()
 }
 
 /// Cuts the peers from a key: `name@1.0.0(peer@2.0.0)`.
 fn without_peers(key: &str) -> &str {
-    key.split('(').next().unwrap_or(key)
+    key.split_once('(').filter(|_| key.ends_with(')')).map_or(key, |(package, _)| package)
 }
 
 /// The hash in a key such as `name@1.0.0(patch_hash=…)`. It stands before the peers, which may have patches of their own.

@@ -65,8 +65,10 @@ fn of_block(requests: &[String], members: &BTreeMap<String, String>) -> Result<E
     let name = range.strip_prefix("npm:").map_or(installed, |real| split(real).0);
     // A folder has no `resolved`.
     let is_folder = requests.iter().all(|request| is_local(split(request).1));
-    let place = members.get("resolved").map(String::as_str).or(is_folder.then_some(range));
-    let mut entry = entry(installed, name, version, place).with(Digest::integrity(members.get("integrity").map_or("", String::as_str)));
+    let place = members.get("resolved").map(String::as_str).filter(|place| !place.is_empty()).or(is_folder.then_some(range));
+    let place = place.ok_or("the package has no `resolved`, so Yarn may install another version: run `yarn install`")?;
+    let mut entry =
+        entry(installed, name, version, Some(place)).with(Digest::integrity(members.get("integrity").map_or("", String::as_str)));
     let others = members.iter().filter(|(key, _)| !["name", "version", "resolved", "integrity"].contains(&key.as_str()));
     OtherKeys::of(others.map(|(key, value)| (key.as_str(), value))).add_to(&mut entry);
     Ok(entry)

@@ -136,7 +136,16 @@ fn a_package_json_counts_if_its_lock_file_does_not_have_what_it_requires() {
 fn a_version_that_only_other_packages_get_does_not_cover_a_direct_dependency() {
     let packages = json!({ "node_modules/lib": { "version": "2.0.0" }, "node_modules/a/node_modules/lib": { "version": "1.2.0" } });
     let npm = json!({ "lockfileVersion": 3, "packages": packages }).to_string();
-    let yarn = "# yarn lockfile v1\n\nlib@^1.0.0-0:\n  version \"1.2.0\"\n\nlib@2, lib@^2.0.0:\n  version \"2.0.0\"\n";
+    let yarn = r#"# yarn lockfile v1
+
+lib@^1.0.0-0:
+  version "1.2.0"
+  resolved "https://registry.example/lib/-/lib-1.2.0.tgz"
+
+lib@2, lib@^2.0.0:
+  version "2.0.0"
+  resolved "https://registry.example/lib/-/lib-2.0.0.tgz"
+"#;
     let requiring = |dependencies| json!({ "dependencies": dependencies }).to_string();
     for lock in [("package-lock.json", npm.as_str()), ("yarn.lock", yarn)] {
         for (after, counts) in
@@ -307,6 +316,22 @@ fn every_lock_format_names_a_new_key_that_is_not_known() {
         assert_eq!(repository.changed(""), NONE, "{path}");
         repository.write(&[(path, &form.replace("KEY", "hook"))]);
         assert!(repository.changed("").contains(&format!("unread {path}")), "{path}");
+    }
+}
+
+#[test]
+fn an_entry_counts_if_its_client_could_install_another_version() {
+    let yarn = "# yarn lockfile v1\nlib@^1.0.0:\n  version \"1.2.0\"\n  resolved \"https://registry.example/lib/-/lib-1.2.0.tgz\"\n";
+    let pnpm = "lockfileVersion: '9.0'\npackages: {lib@1.2.0: {resolution: {}}}\nsnapshots: {lib@1.2.0: {}}";
+    for (path, before, after) in [
+        ("yarn.lock", yarn, yarn.replace("  resolved", "  # resolved")),
+        ("yarn.lock", yarn, yarn.replace("https://registry.example/lib/-/lib-1.2.0.tgz", "")),
+        ("pnpm-lock.yaml", pnpm, pnpm.replace("lib@1.2.0: {}", "lib@1.2.0: {version: 1.2.1}")),
+        ("pnpm-lock.yaml", pnpm, pnpm.replace("lib@1.2.0: {}", "lib@1.2.0(x)y: {}")),
+    ] {
+        let repository = Repository::with(&[(path, before)]);
+        repository.write(&[(path, &after)]);
+        assert_ne!(repository.changed(""), NONE, "{after}");
     }
 }
 
