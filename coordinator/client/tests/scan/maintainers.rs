@@ -93,7 +93,7 @@ fn the_uploader_cannot_borrow_an_unrelated_tag_by_choosing_its_version() {
         result(&world)
     };
     assert_eq!(result_with("v1.3.0", "1.3.0"), "pass");
-    for (tag, version) in [("docs-v1.3.0", "1.3.0"), ("other@1.3.0", "1.3.0"), ("v2", "2.0.0")] {
+    for (tag, version) in [("docs-v1.3.0", "1.3.0"), ("bravo-1.3.0", "1.3.0"), ("other@1.3.0", "1.3.0"), ("v2", "2.0.0")] {
         assert_eq!(result_with(tag, version), "fail", "{tag}");
     }
 }
@@ -145,12 +145,12 @@ fn a_late_wheel_with_unchecked_code_is_a_strong_signal_whatever_its_tag() {
 #[test]
 fn an_added_wheel_cannot_take_its_code_from_another_commit_than_the_release() {
     const LATER: &str = "later()\n";
-    for (first_code, expected) in [(CODE, "fail"), (LATER, "hold")] {
+    for (first_code, expected) in [(CODE, "fail"), (LATER, "hold first-release late-file irregular-upload")] {
         let world = World::new(Lock::Uv);
         world.tag("bravo", "1.0.0", CODE, 302);
         committed(&world.path("forge/bravo"), &[("bravo/__init__.py", LATER)], 301);
         pin_late_wheel(&world, [first_code, LATER]);
-        assert_eq!(first_package(&world, &[]).1["status"], expected);
+        assert_eq!(result(&world), expected);
     }
 }
 

@@ -115,7 +115,10 @@ impl SourceComparison {
         let search = Search { context, artifact, history, published, structure, located, repository, is_rerelease: false };
         let may_skip_history = depth == Depth::Settled && repository == RepositoryStatus::Established;
         let look_back = if may_skip_history { LookBack::IfDowngradable } else { LookBack::IfUnexplained };
-        let comparison = Box::pin(Self::read(search, look_back)).await?;
+        let mut comparison = Box::pin(Self::read(search, look_back)).await?;
+        if let Some(located) = Box::pin(comparison.history.without_foreign_tag(&comparison.located)).await? {
+            comparison = Box::pin(Self::read(Search { located, ..comparison.search() }, LookBack::Always)).await?;
+        }
         if comparison.may_be_rerelease()
             && let Some(located) = Box::pin(comparison.history.commit_of_original(&comparison.published)).await?
         {

@@ -71,7 +71,7 @@ pub enum Observations<'a> {
     LateFile {
         /// The name of the most similar file that came in time.
         original: &'a str,
-        /// Whether the commit or a rebuild contains all of its code.
+        /// Whether the tagged commit or its rebuild contains all of its code.
         is_checked: bool,
     },
     /// A package whose registry lists no other release, although the project had pinned this version.

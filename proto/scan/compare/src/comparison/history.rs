@@ -7,6 +7,7 @@
 //! SPEC source-comparison: Earlier releases.
 
 mod earlier;
+mod foreign_tag;
 mod moves;
 mod one_commit;
 mod prefetch;

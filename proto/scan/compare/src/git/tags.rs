@@ -68,14 +68,14 @@ pub(super) fn words(text: &str) -> Vec<String> {
 
 /// A tag's name, split into a prefix and a version. For example, `sdk/js@1.2.3` has the prefix `sdk/js@`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct TagName<'a> {
-    pub(super) prefix: &'a str,
+pub(crate) struct TagName<'a> {
+    pub(crate) prefix: &'a str,
     pub(super) version: &'a str,
 }
 
 impl<'a> TagName<'a> {
     /// Splits a tag at its first dotted number, or else at its first number. Returns `None` if the tag has no version.
-    pub(super) fn parse(tag: &'a str) -> Option<Self> {
+    pub(crate) fn parse(tag: &'a str) -> Option<Self> {
         let is_digit = |c: char| c.is_ascii_digit();
         let is_dotted = |rest: &str| rest.trim_start_matches(is_digit).strip_prefix('.').is_some_and(|next| next.starts_with(is_digit));
         let (prefix, version) = splits(tag).find(|(_, rest)| is_dotted(rest)).or_else(|| splits(tag).next())?;

@@ -31,7 +31,9 @@ impl Package<'_> {
     pub(super) async fn signals_beyond_previous(&self, previous: Option<&str>, has_commit: bool) -> Result<Vec<Departure>, InspectError> {
         let mut found = if self.files.is_verified { Vec::new() } else { Box::pin(self.signals_of_its_own(has_commit)).await? };
         if let Some(original) = self.comparison.history.original_file() {
-            found.extend(detect(Observations::LateFile { original, is_checked: !self.has_unchecked_code() }).departures);
+            // Without a tag, any commit with the version could have supplied the file, also one that the release was not made from.
+            let is_tagged = self.comparison.located.candidates.first().is_some_and(|own| own.source.reference.is_some());
+            found.extend(detect(Observations::LateFile { original, is_checked: is_tagged && !self.has_unchecked_code() }).departures);
         }
         if let Some(previous) = previous {
             if self.comparison.history.may_be_first {

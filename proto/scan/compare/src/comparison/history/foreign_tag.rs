@@ -1,0 +1,33 @@
+//! Refuses a tag that continues another series than the tags of the previous releases. SPEC source-comparison: The commit.
+//!
+//! If the manifest does not confirm a version, the uploader can choose that of any tag. The names in a commit cannot always show whose tag
+//! it is, because a chart may have the package's name, and a program may have no manifest at all.
+
+use super::ReleaseHistory;
+use crate::comparison::depth::Depth;
+use crate::comparison::locate::{Located, Rewrite};
+use crate::error::InspectError;
+use crate::git::tags::TagName;
+
+impl ReleaseHistory {
+    /// Returns `located` without its tag, if its manifest has another version and a previous release has a tag with another prefix.
+    pub(crate) async fn without_foreign_tag(&self, located: &Located) -> Result<Option<Located>, InspectError> {
+        let tag = located.candidates.first().and_then(|own| own.source.reference.as_deref());
+        let Some(own) = tag.filter(|_| located.manifest == Rewrite::Stamped).and_then(prefix_of) else { return Ok(None) };
+        // A settled release has looked back already if any of its code is unexplained.
+        if self.depth == Depth::AllSignals {
+            self.predecessors().await?;
+        }
+        if self.known_previous().iter().filter_map(|previous| prefix_of(previous.tag.as_deref()?)).all(|prefix| prefix == own) {
+            return Ok(None);
+        }
+        let mut untagged = located.clone();
+        untagged.candidates.iter_mut().for_each(|candidate| candidate.source.reference = None);
+        Ok(Some(untagged))
+    }
+}
+
+/// Returns the prefix of a tag without a final `v`, so that `1.2.3` and `v1.2.4` are of one series.
+fn prefix_of(reference: &str) -> Option<&str> {
+    Some(TagName::parse(reference.trim_start_matches("refs/tags/"))?.prefix.trim_end_matches('v'))
+}
