@@ -44,6 +44,20 @@ impl BuildDefinition {
         let shortened = self.internal_parameters.get("shortened");
         shortened.is_none_or(|note| note["dependenciesListed"] == note["dependenciesFound"])
     }
+
+    /// Returns each step of the build's recipe in one line, in order. Another node wrote them, so escape them before you show them.
+    ///
+    /// The list is empty if the provenance has no recipe. It also has steps that this program could not run itself.
+    pub fn recipe_steps(&self) -> Vec<String> {
+        let Some(recipe) = self.internal_parameters.get("recipe") else { return Vec::new() };
+        let lists = ["install", "build"].into_iter().filter_map(|stage| recipe[stage].as_array()).flatten();
+        let line = |step: &Value| {
+            let what = step["run"].as_str().or(step["uses"].as_str())?.trim().replace('\n', "; ");
+            let directory = step["directory"].as_str().filter(|directory| *directory != ".");
+            Some(directory.map_or(what.clone(), |directory| format!("{what} (in {directory})")))
+        };
+        lists.chain([&recipe["output"]]).filter_map(line).collect()
+    }
 }
 
 /// The builder, and the time of the build.

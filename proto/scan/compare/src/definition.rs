@@ -7,6 +7,7 @@
 //! Only [`Definitions::open`] and [`read`] do I/O.
 
 mod moves;
+mod recipes;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -20,8 +21,12 @@ use quorate_proto::{Digest, FileName, Purl};
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 
+pub use recipes::RecipeDefinition;
+
 /// The name of the definition file format, and the newest version of it that this code can read.
-const FORMAT: Format = Format { name: "quorate-definition", version: 1 };
+const FORMAT: Format = Format { name: "quorate-definition", version: 2 };
+/// The version of the definitions that have a recipe instead of overrides.
+const WITH_RECIPE: u64 = 2;
 /// The maximum size of a definition file, in bytes.
 const DEFINITION_BYTES_MAX: u64 = 64 << 10;
 /// The maximum number of definitions in a directory, including its subdirectories.
@@ -94,6 +99,7 @@ pub struct Drift {
 #[derive(Clone, Debug, Default)]
 pub struct Definitions {
     all: Vec<Definition>,
+    recipes: Vec<RecipeDefinition>,
     /// The new repository URLs that reviewers have approved for packages. They come from signed approvals instead of definition files, and
     /// can change while the engine runs.
     pub(crate) moves: moves::Moves,
@@ -139,6 +145,15 @@ pub enum DefinitionError {
     },
 }
 
+/// The content of a definition file.
+#[derive(Clone, Debug)]
+pub enum DefinitionFile {
+    /// Overrides for one release.
+    Overrides(Definition),
+    /// A recipe for a range of versions.
+    Recipe(RecipeDefinition),
+}
+
 #[derive(Deserialize)]
 struct Versioned {
     version: u64,
@@ -176,24 +191,19 @@ impl Definition {
     ///
     /// The file must be UTF-8 YAML in format version 1, with a reason and at least one override. No setting may be overridden twice.
     pub fn parse(bytes: &[u8]) -> Result<Self, String> {
-        if bytes.len() as u64 > DEFINITION_BYTES_MAX {
-            return Err(format!("it has more than {DEFINITION_BYTES_MAX} bytes"));
+        let (text, version) = versioned(bytes)?;
+        if version == WITH_RECIPE {
+            return Err("it has a recipe, and no overrides".to_owned());
         }
-        let text = &quorate_lockfile::decode_file(bytes).map_err(|error| error.to_string())?;
-        // Check the format version first, so that a newer file is reported as too new instead of as having unknown keys.
-        let versioned: Versioned = serde_saphyr::from_str(text).map_err(|error| error.to_string())?;
-        FORMAT.accept(versioned.version).map_err(|error| error.to_string())?;
-        let text: Text = serde_saphyr::from_str(text).map_err(|error| error.to_string())?;
+        let text: Text = serde_saphyr::from_str(&text).map_err(|error| error.to_string())?;
         let package: Purl = text.package.parse().map_err(|error| format!("package: {error}"))?;
         if package.version().is_none() {
             return Err("package: add a version, because a definition applies to one release".to_owned());
         }
         let artifact = text.artifact.map(|name| name.parse()).transpose().map_err(|error| format!("artifact: {error}"))?;
-        if text.reason.trim().is_empty() || text.reason.len() > REASON_BYTES_MAX {
-            return Err(format!("reason: write 1 to {REASON_BYTES_MAX} bytes"));
-        }
+        let reason = checked_reason(&text.reason)?;
         let overrides = overrides(text.overrides)?;
-        Ok(Self { package, artifact, reason: text.reason.trim().to_owned(), overrides, digest: Digest::of(bytes) })
+        Ok(Self { package, artifact, reason, overrides, digest: Digest::of(bytes) })
     }
 
     /// Returns the overrides that are outdated because the node now infers a different value than the one recorded in their `instead-of`.
@@ -208,6 +218,22 @@ impl Definition {
             })
             .collect()
     }
+}
+
+/// Returns the text of a file and the version of its format. A newer file is reported as too new instead of as having unknown keys.
+fn versioned(bytes: &[u8]) -> Result<(String, u64), String> {
+    if bytes.len() as u64 > DEFINITION_BYTES_MAX {
+        return Err(format!("it has more than {DEFINITION_BYTES_MAX} bytes"));
+    }
+    let text = quorate_lockfile::decode_file(bytes).map_err(|error| error.to_string())?;
+    let Versioned { version } = serde_saphyr::from_str(&text).map_err(|error| error.to_string())?;
+    FORMAT.accept(version).map_err(|error| error.to_string())?;
+    Ok((text, version))
+}
+
+fn checked_reason(reason: &str) -> Result<String, String> {
+    let is_valid = !reason.trim().is_empty() && reason.len() <= REASON_BYTES_MAX;
+    is_valid.then(|| reason.trim().to_owned()).ok_or_else(|| format!("reason: write 1 to {REASON_BYTES_MAX} bytes"))
 }
 
 fn overrides(texts: Vec<OverrideText>) -> Result<Vec<Override>, String> {
@@ -251,7 +277,7 @@ impl Definitions {
     /// A single invalid file makes the whole call fail. If the file were skipped, the node could publish a rebuild attestation without
     /// applying a definition that its operator wrote.
     pub fn open(folder: &Path) -> Result<Self, DefinitionError> {
-        let mut all: Vec<Definition> = Vec::new();
+        let (mut all, mut recipes) = (Vec::<Definition>::new(), Vec::new());
         let mut folders = vec![folder.to_owned()];
         while let Some(folder) = folders.pop() {
             let disk = |source| DefinitionError::Disk { path: folder.clone(), source };
@@ -261,9 +287,12 @@ impl Definitions {
                 if entry.file_type().map_err(disk)?.is_dir() {
                     folders.push(path);
                 } else if path.extension().is_some_and(|extension| extension == "yaml") {
-                    all.push(read(&path)?);
+                    match DefinitionFile::read(&path)? {
+                        DefinitionFile::Overrides(definition) => all.push(definition),
+                        DefinitionFile::Recipe(definition) => recipes.push(definition),
+                    }
                 }
-                if all.len() > DEFINITIONS_MAX {
+                if all.len() + recipes.len() > DEFINITIONS_MAX {
                     return Err(DefinitionError::TooMany { path: folder, what: "definitions", limit: DEFINITIONS_MAX });
                 }
             }
@@ -272,7 +301,13 @@ impl Definitions {
         if let Some(pair) = all.windows(2).find(|pair| pair[0].package == pair[1].package && pair[0].artifact == pair[1].artifact) {
             return Err(DefinitionError::Twice { package: Box::new(pair[0].package.clone()), artifact: pair[0].artifact.clone() });
         }
-        Ok(Self { all, ..Self::default() })
+        recipes.sort_by(|a, b| a.path.cmp(&b.path));
+        Ok(Self { all, recipes, ..Self::default() })
+    }
+
+    /// Returns the definitions that have a recipe, in the order of their paths.
+    pub fn recipes(&self) -> &[RecipeDefinition] {
+        &self.recipes
     }
 
     /// Returns the definition for an artifact. A definition that names `file` takes precedence over one for the whole release.
@@ -282,13 +317,29 @@ impl Definitions {
     }
 }
 
-/// Reads one definition from a file.
+impl DefinitionFile {
+    /// Reads a definition of either kind.
+    pub fn read(path: &Path) -> Result<Self, DefinitionError> {
+        let bytes = bytes_of(path)?;
+        let parsed = versioned(&bytes).and_then(|(text, version)| match version {
+            WITH_RECIPE => RecipeDefinition::parse(path.to_owned(), &text, Digest::of(&bytes)).map(Self::Recipe),
+            _ => Definition::parse(&bytes).map(Self::Overrides),
+        });
+        parsed.map_err(|reason| DefinitionError::Malformed { path: path.to_owned(), reason })
+    }
+}
+
+/// Reads one definition with overrides from a file.
 pub fn read(path: &Path) -> Result<Definition, DefinitionError> {
+    Definition::parse(&bytes_of(path)?).map_err(|reason| DefinitionError::Malformed { path: path.to_owned(), reason })
+}
+
+fn bytes_of(path: &Path) -> Result<Vec<u8>, DefinitionError> {
     use std::io::Read as _;
     let disk = |source| DefinitionError::Disk { path: path.to_owned(), source };
     let mut bytes = Vec::new();
     fs::File::open(path).map_err(disk)?.take(DEFINITION_BYTES_MAX + 1).read_to_end(&mut bytes).map_err(disk)?;
-    Definition::parse(&bytes).map_err(|reason| DefinitionError::Malformed { path: path.to_owned(), reason })
+    Ok(bytes)
 }
 
 impl fmt::Display for Field {
@@ -369,9 +420,9 @@ mod tests {
 
     #[test]
     fn the_version_is_read_before_the_keys() {
-        let newer = text("  - {set: source-date-epoch, to: '1'}\n").replace("version: 1", "version: 2\nreviewers: [a]");
+        let newer = text("  - {set: source-date-epoch, to: '1'}\n").replace("version: 1", "version: 3\nreviewers: [a]");
         let error = Definition::parse(newer.as_bytes()).unwrap_err();
-        assert!(error.contains("quorate-definition/2") && error.contains("up to quorate-definition/1"), "{error}");
+        assert!(error.contains("quorate-definition/3") && error.contains("up to quorate-definition/2"), "{error}");
     }
 
     /// The golden file is a definition in the format of Quorate's first release. Signed attestations refer to definitions by digest, so

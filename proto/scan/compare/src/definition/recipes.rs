@@ -1,0 +1,65 @@
+//! Reads a build definition of version 2, which has a recipe for a range of versions. Does no I/O.
+//!
+//! Only the rebuild engine knows the format of a recipe, so it stays a text here.
+
+use std::path::PathBuf;
+
+use quorate_proto::version::Versions;
+use quorate_proto::{Digest, Purl};
+use serde::Deserialize;
+use serde::de::IgnoredAny;
+
+/// An operator's recipe for some versions of a package.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct RecipeDefinition {
+    /// The definition's file.
+    pub path: PathBuf,
+    /// The package, without a version.
+    pub package: Purl,
+    versions: Versions,
+    /// Why the definition is needed.
+    pub reason: String,
+    /// The text of the recipe.
+    pub recipe: String,
+    /// The number of the file's lines before that text.
+    pub lines_before: usize,
+    /// The SHA-256 of the file.
+    pub digest: Digest,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "kebab-case", deny_unknown_fields)]
+struct RecipeText {
+    /// The version of the format, which is 2.
+    #[serde(rename = "version")]
+    _version: IgnoredAny,
+    /// The package URL, without a version.
+    package: String,
+    /// The range of versions, such as `>=1.2, <2`.
+    versions: String,
+    /// Why the definition is needed, in at most 2,048 bytes.
+    reason: String,
+    /// The recipe, as a block of TOML.
+    recipe: String,
+}
+
+impl RecipeDefinition {
+    /// Parses the `text` of the file at `path`, whose SHA-256 is `digest`.
+    pub(super) fn parse(path: PathBuf, text: &str, digest: Digest) -> Result<Self, String> {
+        let RecipeText { package, versions, reason, recipe, .. } = serde_saphyr::from_str(text).map_err(|error| error.to_string())?;
+        let package: Purl = package.parse().map_err(|error| format!("package: {error}"))?;
+        if package.version().is_some() || package.kind().is_none() {
+            return Err("package: name a package of a registry without a version, and write its versions under `versions`".to_owned());
+        }
+        let versions = versions.parse().map_err(|error| format!("versions: {error}"))?;
+        let lines_before = text.lines().position(|line| line.starts_with("recipe:")).map_or(0, |place| place + 1);
+        Ok(Self { path, package, versions, reason: super::checked_reason(&reason)?, recipe, lines_before, digest })
+    }
+
+    /// Returns whether the recipe is for this release.
+    pub fn covers(&self, release: &Purl) -> bool {
+        let is_in_range = |version| self.versions.check(release.version_order(), version) == Ok(true);
+        self.package == release.without_version() && release.version().is_some_and(is_in_range)
+    }
+}
