@@ -366,7 +366,7 @@ impl DepartureKind {
             Self::AmbiguousArchive => "installers may unpack other files from its archive than were compared",
             Self::UnknownSetting => "its manifest differs from its commit in a setting that is not known to be harmless",
             Self::CodeInVersionFile => "a file that only stated the version now has other code",
-            Self::LateFile => "it was uploaded over a day after the first file of its release, and no tagged commit has all of its code",
+            Self::LateFile => "no tagged commit has all of its code, and it was uploaded over a day after the first files of its release",
             Self::HiddenCode => "a long run of whitespace pushes code off the screen",
             Self::SplitPackage => "it is a new package from the repository of an established one",
             Self::IrregularUpload => "it was not published as usual",

@@ -82,6 +82,19 @@ fn a_tag_counts_for_the_commit_that_only_sets_the_version() {
 }
 
 #[test]
+fn a_placeholder_version_does_not_let_the_uploader_borrow_a_tag_of_another_series() {
+    for (tag, is_passed) in [("v1.3.0", true), ("bravo-1.3.0", false)] {
+        let mut world = with_history(Lock::Npm, true);
+        let repository = world.path("forge/bravo");
+        committed(&repository, &[manifest("0.0.0-development"), ("src/a.ts", "one();\n".to_owned())], 300);
+        git(&repository, &["tag", tag]);
+        let pin = upload(&mut world, "1.3.0", true, 5);
+        world.pin(&[pin]);
+        assert_eq!(result(&world) == "pass", is_passed, "{tag}: {}", result(&world));
+    }
+}
+
+#[test]
 fn the_uploader_cannot_borrow_an_unrelated_tag_by_choosing_its_version() {
     let result_with = |tag: &str, version| {
         let mut world = with_history(Lock::Npm, true);

@@ -104,6 +104,22 @@ pub(crate) async fn package_names(commit: &Candidate, wanted: &Wanted<'_>) -> Re
     Ok(manifests.into_iter().zip(contents).filter_map(name).collect())
 }
 
+/// Returns whether the package's own manifest in a commit has the wanted version, or inherits it from a workspace.
+pub(crate) async fn has_version(commit: &Candidate, wanted: &Wanted<'_>) -> Result<bool, GitError> {
+    let folder = commit.directory.clone().unwrap_or_default();
+    let entries = commit.listing().await?.unwrap_or_default().entries;
+    let mut manifests = manifests(&entries, &folder.to_string_lossy(), |file| wanted.manifest.files().contains(&file));
+    manifests.retain(|entry| folder.starts_with(split(&entry.path).0));
+    let ids: Vec<_> = manifests.iter().map(|entry| entry.id.as_str()).collect();
+    let contents = CommitReader::contents(commit, &ids, MANIFEST_BYTES_MAX).await?;
+    let all: Vec<_> = manifests.iter().zip(contents).filter_map(|(entry, bytes)| Some((split(&entry.path), bytes?))).collect();
+    Ok(all.iter().filter(|((own, _), _)| folder.as_os_str() == *own).any(|((_, file), bytes)| {
+        let workspaces = all.iter().filter(|((_, name), _)| name == file).map(|(_, bytes)| bytes.as_slice());
+        let mut versions = workspaces.filter_map(|workspace| wanted.manifest.read(file, bytes, Some(workspace))?.version);
+        versions.any(|version| wanted.versions.is_same(&version, &wanted.version))
+    }))
+}
+
 /// Selects the manifests among a commit's files. Those in the directory `first` come first, and then the shallowest.
 pub(super) fn manifests<'e>(entries: &'e [Entry], first: &str, is_manifest: impl Fn(&str) -> bool) -> Vec<&'e Entry> {
     let is_wanted = |entry: &&Entry| {

@@ -90,6 +90,8 @@ struct Resolution {
 struct Snapshot {
     #[serde(default)]
     optional: bool,
+    /// The package that pnpm takes the snapshot for. It writes one only for a package that is not from a registry.
+    id: Option<String>,
     #[serde(flatten)]
     others: OtherKeys,
 }
@@ -165,6 +167,9 @@ fn of_document(lock: &Lock) -> Vec<Met> {
     // pnpm merges a snapshot with its package, so a further key, such as `resolution`, can decide what is installed.
     let snapshots = lock.snapshots.0.iter().map(|(line, key, snapshot)| match snapshot.others.0.keys().next() {
         Some(other) => Met::not_read(*line, &format!("the snapshot has the key {other:?}, which pnpm does not write: run `pnpm install`")),
+        None if snapshot.id.as_ref().is_some_and(|id| id != without_peers(key)) => {
+            Met::not_read(*line, "the snapshot's `id` names another package than its key")
+        }
         None => unresolved(*line, split_key(key, &lock.lockfile_version)),
     });
     direct.chain(packages).chain(snapshots).collect()

@@ -136,16 +136,9 @@ fn a_package_json_counts_if_its_lock_file_does_not_have_what_it_requires() {
 fn a_version_that_only_other_packages_get_does_not_cover_a_direct_dependency() {
     let packages = json!({ "node_modules/lib": { "version": "2.0.0" }, "node_modules/a/node_modules/lib": { "version": "1.2.0" } });
     let npm = json!({ "lockfileVersion": 3, "packages": packages }).to_string();
-    let yarn = r#"# yarn lockfile v1
-
-lib@^1.0.0-0:
-  version "1.2.0"
-  resolved "https://registry.example/lib/-/lib-1.2.0.tgz"
-
-lib@2, lib@^2.0.0:
-  version "2.0.0"
-  resolved "https://registry.example/lib/-/lib-2.0.0.tgz"
-"#;
+    let entry =
+        |key, version| format!("{key}:\n  version \"{version}\"\n  resolved \"https://registry.example/lib/-/lib-{version}.tgz\"\n");
+    let yarn = &*format!("# yarn lockfile v1\n{}{}", entry("lib@^1.0.0-0", "1.2.0"), entry("lib@2, lib@^2.0.0", "2.0.0"));
     let requiring = |dependencies| json!({ "dependencies": dependencies }).to_string();
     for lock in [("package-lock.json", npm.as_str()), ("yarn.lock", yarn)] {
         for (after, counts) in
@@ -327,6 +320,7 @@ fn an_entry_counts_if_its_client_could_install_another_version() {
         ("yarn.lock", yarn, yarn.replace("  resolved", "  # resolved")),
         ("yarn.lock", yarn, yarn.replace("https://registry.example/lib/-/lib-1.2.0.tgz", "")),
         ("pnpm-lock.yaml", pnpm, pnpm.replace("lib@1.2.0: {}", "lib@1.2.0: {version: 1.2.1}")),
+        ("pnpm-lock.yaml", pnpm, pnpm.replace("lib@1.2.0: {}", "lib@1.2.0: {id: lib@1.2.1}")),
         ("pnpm-lock.yaml", pnpm, pnpm.replace("lib@1.2.0: {}", "lib@1.2.0(x)y: {}")),
     ] {
         let repository = Repository::with(&[(path, before)]);

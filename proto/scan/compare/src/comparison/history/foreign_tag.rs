@@ -7,18 +7,23 @@ use super::ReleaseHistory;
 use crate::comparison::depth::Depth;
 use crate::comparison::locate::{Located, Rewrite};
 use crate::error::InspectError;
+use crate::git::has_version;
 use crate::git::tags::TagName;
+use crate::source::ResolveError;
 
 impl ReleaseHistory {
-    /// Returns `located` without its tag, if its manifest has another version and a previous release has a tag with another prefix.
+    /// Returns `located` without its tag, if its manifest lacks the version and a previous release has a tag with another prefix.
     pub(crate) async fn without_foreign_tag(&self, located: &Located) -> Result<Option<Located>, InspectError> {
-        let tag = located.candidates.first().and_then(|own| own.source.reference.as_deref());
-        let Some(own) = tag.filter(|_| located.manifest == Rewrite::Stamped).and_then(prefix_of) else { return Ok(None) };
+        let Some(own) = located.candidates.first().filter(|_| located.manifest != Rewrite::Generated) else { return Ok(None) };
+        let Some(prefix) = own.source.reference.as_deref().and_then(prefix_of) else { return Ok(None) };
+        if has_version(own, &self.artifact.registry.wanted().await?).await.map_err(ResolveError::Git)? {
+            return Ok(None);
+        }
         // A settled release has looked back already if any of its code is unexplained.
         if self.depth == Depth::AllSignals {
             self.predecessors().await?;
         }
-        if self.known_previous().iter().filter_map(|previous| prefix_of(previous.tag.as_deref()?)).all(|prefix| prefix == own) {
+        if self.known_previous().iter().filter_map(|previous| prefix_of(previous.tag.as_deref()?)).all(|earlier| earlier == prefix) {
             return Ok(None);
         }
         let mut untagged = located.clone();
