@@ -49,14 +49,17 @@ impl BuildDefinition {
     ///
     /// The list is empty if the provenance has no recipe. It also has steps that this program could not run itself.
     pub fn recipe_steps(&self) -> Vec<String> {
+        const STEPS_MAX: usize = 129;
+        const STEP_CHARS_MAX: usize = 300;
         let Some(recipe) = self.internal_parameters.get("recipe") else { return Vec::new() };
         let lists = ["install", "build"].into_iter().filter_map(|stage| recipe[stage].as_array()).flatten();
         let line = |step: &Value| {
             let what = step["run"].as_str().or(step["uses"].as_str())?.trim().replace('\n', "; ");
+            let what = if what.chars().count() > STEP_CHARS_MAX { format!("{what:.STEP_CHARS_MAX$}…") } else { what };
             let directory = step["directory"].as_str().filter(|directory| *directory != ".");
             Some(directory.map_or(what.clone(), |directory| format!("{what} (in {directory})")))
         };
-        lists.chain([&recipe["output"]]).filter_map(line).collect()
+        lists.chain([&recipe["output"]]).filter_map(line).take(STEPS_MAX).collect()
     }
 }
 

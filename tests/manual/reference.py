@@ -1,4 +1,4 @@
-"""Generates commands.md, settings.md and routes.md in docs/reference, or checks that they are current."""
+"""Generates commands.md, settings.md, recipe-format.md and routes.md in docs/reference, or checks that they are current."""
 
 import argparse
 import difflib
@@ -6,7 +6,7 @@ import shlex
 import sys
 from pathlib import Path
 
-from pages import ROOT, PageError, commands, routes, settings
+from pages import ROOT, PageError, commands, recipes, routes, settings
 
 
 def generate(bin_dir: Path) -> dict[str, str]:
@@ -14,6 +14,7 @@ def generate(bin_dir: Path) -> dict[str, str]:
     pages = [
         ("commands", "the programs' help", commands.page(bin_dir)),
         ("settings", "the doc comments of the settings' types", settings.page(bin_dir)),
+        ("recipe-format", "the doc comments of the recipe's types", recipes.page()),
         ("routes", "openapi.json and the .proto files", routes.page()),
     ]
     texts = {}

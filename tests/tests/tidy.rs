@@ -32,11 +32,12 @@ const FUZZ_CORPUS_BYTES_MAX: u64 = 3 << 20;
 /// depend on each other.
 const ENGINE_LAYERS: &[&[&str]] = &[
     &["finding", "sandbox"],
-    &["build_dir", "debian_archive", "intermediates", "workflow"],
+    &["build_dir", "debian_archive", "intermediates", "recipe", "workflow"],
     &["line_endings", "proxy", "rebuild", "toolchain", "without"],
     &["changes", "doctor", "environment"],
     &["fetch"],
     &["ecosystem"],
+    &["executor"],
     &["ecosystems"],
     &["pipeline"],
     &["earlier_paths"],
@@ -181,8 +182,8 @@ fn modules_of_the_crates_in_coordinator_form_no_circle() {
 }
 
 #[test]
-fn modules_of_the_scan_the_rules_and_the_inspector_form_no_circle() {
-    for src in ["proto/scan/run/src", "proto/scan/rules/src", "proto/scan/compare/src"] {
+fn modules_of_the_scan_the_rules_the_inspector_and_the_engine_form_no_circle() {
+    for src in ["proto/scan/run/src", "proto/scan/rules/src", "proto/scan/compare/src", "node/engine/src"] {
         let edges = circles(&modules(src));
         assert!(edges.is_empty(), "{src}: these imports form a circle: {edges:?}");
     }
@@ -309,9 +310,8 @@ const MOVES: &[(&str, usize)] = &[
     ("node/engine/src/environment/cache_entry.rs", 1),
     ("node/engine/src/environment/image/layer.rs", 1),
     ("node/engine/src/environment/rootfs.rs", 1),
-    ("node/engine/src/ecosystems/go_programs/caches.rs", 2),
-    ("node/engine/src/ecosystems/npm/shared/files.rs", 2),
-    ("node/engine/src/ecosystems/pypi/fetch/environment.rs", 1),
+    ("node/engine/src/executor/python/environment.rs", 1),
+    ("node/engine/src/executor/stages/snapshot.rs", 1),
     ("node/engine/src/sandbox/removal.rs", 1),
     ("node/engine/src/toolchain.rs", 2),
     ("node/src/comparisons.rs", 2),

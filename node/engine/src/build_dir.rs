@@ -1,17 +1,16 @@
 //! The folder of one build, and the commands that run in it inside the sandbox.
 //!
-//! Inside, every build on every machine has the same paths: `/build/src`, `/build/tools` and `/build/out`. Builds do not
-//! inherit the node's environment variables.
+//! Inside, every build on every machine has the same paths: `/build/tools`, `/build/out` and, unless its recipe names another one,
+//! `/build/src`. Builds do not inherit the node's environment variables.
 
 pub(crate) mod git_trace;
-pub(crate) mod shelf;
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
-use std::sync::OnceLock;
+use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 
 use quorate_proto::result::Phase;
 use quorate_registries::http::limiter::HostProblem;
@@ -50,6 +49,8 @@ pub struct BuildDir {
     folder: tempfile::TempDir,
     tools: Tools,
     system: OnceLock<System>,
+    /// The path of the source tree inside, if it is not the usual one.
+    source_inside: OnceLock<PathBuf>,
     _in_use: File,
 }
 
@@ -95,6 +96,11 @@ pub struct BuildRoot {
 pub(crate) fn write_program(path: &Path, text: &str) -> io::Result<()> {
     fs::write(path, text)?;
     fs::set_permissions(path, fs::Permissions::from_mode(0o755))
+}
+
+/// Locks a mutex whose value stays valid after a panic.
+pub(crate) fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// The cause that ended a build. It decides which attempt comes next.
@@ -162,7 +168,7 @@ impl BuildDir {
         for part in ["src", "tools", "out"] {
             fs::create_dir(folder.path().join(part))?;
         }
-        Ok(Self { folder, tools, system: OnceLock::new(), _in_use: in_use })
+        Ok(Self { folder, tools, system: OnceLock::new(), source_inside: OnceLock::new(), _in_use: in_use })
     }
 
     /// Removes the build directories below `work_dir` that killed processes have left.
@@ -193,6 +199,12 @@ impl BuildDir {
     /// The fetched inputs, as a path on the host.
     pub fn tools(&self) -> PathBuf {
         self.folder.path().join("tools")
+    }
+
+    /// Returns a path below the tools folder at which nothing exists. An installer may have left a link there, to a file of this machine.
+    pub(crate) fn free_tool_path(&self, name: &str) -> io::Result<PathBuf> {
+        let path = self.tools().join(name);
+        sandbox::remove_tree(&path).map(|()| path)
     }
 
     /// Resource limits of one command.
@@ -232,7 +244,16 @@ impl BuildDir {
 
     /// The source tree, as a path for the commands of [`Self::run`].
     pub(crate) fn source_inside(&self) -> &Path {
-        self.system.get().map_or(Path::new(SOURCE), |system| &system.source)
+        self.system.get().map(|system| &system.source).or(self.source_inside.get()).map_or(Path::new(SOURCE), PathBuf::as_path)
+    }
+
+    /// Makes [`Self::run`] show the source tree at `path`, unless the build has entered another system. Only the first call counts.
+    pub(crate) fn place_source(&self, path: &Path) {
+        self.source_inside.get_or_init(|| path.to_owned());
+    }
+
+    pub(crate) fn settings(&self) -> &Tools {
+        &self.tools
     }
 
     /// Runs a command with this machine's own tools, unless the build has entered another system.

@@ -37,6 +37,7 @@ use crate::environment::ImageRule;
 use crate::fetch::Inputs;
 use crate::finding::Finding;
 use crate::rebuild::Built;
+use crate::recipe::WrittenRecipe;
 use crate::sandbox::{Limits, Sandbox};
 use crate::toolchain::download::{self, DownloadError, Downloads};
 use crate::toolchain::{Kind, Toolchain};
@@ -244,9 +245,14 @@ pub trait Ecosystem: Sync {
     /// Chooses the next attempt for a candidate. `None` ends the attempts.
     fn next_attempt(&self, tried: &[Tried<Self::Attempt>], release: &Release<Self::Facts>, candidate: &Candidate) -> Option<Self::Attempt>;
 
-    /// An attempt that the source itself suggests after those in `tried`. It goes before [`Self::next_attempt`].
+    /// An attempt that the source itself suggests after those in `tried`, which may be none. It goes before [`Self::next_attempt`].
     fn hinted_attempt(&self, _tried: &[Tried<Self::Attempt>], _: &Release<Self::Facts>, _: &Self::Manifest) -> Option<Self::Attempt> {
         None
+    }
+
+    /// The attempts that come first for a release if they have matched the previous one. Each is as faithful as the usual first one.
+    fn reusable_attempts(&self) -> Vec<Self::Attempt> {
+        Vec::new()
     }
 
     /// Names what the attempts for one source have left open, if the closest file differs.
@@ -262,6 +268,17 @@ pub trait Ecosystem: Sync {
         laid_out: &LaidOut<Self::Manifest>,
         attempt: &Self::Attempt,
     ) -> impl Future<Output = Result<Self::Plan, BuildError>> + Send;
+
+    /// Plans a build by a written recipe, which the inferred one completes.
+    fn plan_written(
+        &self,
+        _release: &Release<Self::Facts>,
+        _candidate: &Candidate,
+        _laid_out: &LaidOut<Self::Manifest>,
+        _written: &WrittenRecipe,
+    ) -> impl Future<Output = Result<Self::Plan, BuildError>> + Send {
+        async { Err(Failure::found(Phase::Plan, "only packages of npm, PyPI, cargo and Maven can be built by a recipe").into()) }
+    }
 
     /// Describes a plan for the provenance.
     fn describe(&self, plan: &Self::Plan) -> Described;
@@ -369,11 +386,21 @@ pub(crate) const WORKFLOW_COMMANDS: &str = "workflow-commands";
 pub(crate) const WORKFLOW_ACTION: &str = "workflow-action";
 pub(crate) const WORKFLOW_VARIABLES: &str = "workflow-variables";
 
+/// The assists of a build by a recipe from the repository, and by one from the command line.
+pub(crate) const COMMITTED_RECIPE: &str = "committed-recipe";
+pub(crate) const LOCAL_RECIPE: &str = "local-recipe";
+
+/// The assist of a build that did not follow the committed recipe.
+pub const UNUSED_RECIPE: &str = "unused-recipe";
+
 /// The assist of a build that lacked requirements of the source.
 pub(crate) const LEFT_OUT_REQUIREMENTS: &str = "left-out-requirements";
 
 /// The assist of a build that lacked an action of the release workflow.
 pub(crate) const LEFT_OUT_ACTION: &str = "left-out-action";
+
+/// The assist of a build that does not match, and that went without steps of the release workflow.
+pub(crate) const LEFT_OUT_STEP: &str = "left-out-step";
 
 /// The assist of a build that differs, and that asked git for a history which its checkout lacks.
 pub(crate) const NO_HISTORY: &str = "no-history";

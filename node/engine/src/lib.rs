@@ -4,8 +4,8 @@
 //! Out of scope: signing keys, signed feeds, peers and queues.
 //!
 //! The engine starts from the source comparison of `quorate-inspect`, and asks the judge of `quorate-rules` what to build. Each ecosystem
-//! has one module in `ecosystems/`, which implements the trait in [`ecosystem`]: `plan` → `fetch` → `rebuild`. [`pipeline`] runs these
-//! stages, and alone knows every ecosystem.
+//! has one module in `ecosystems/`, which implements the trait in [`ecosystem`]. For npm, actions, `PyPI`, cargo and Maven, it plans a
+//! recipe, and `executor` runs that. [`pipeline`] chooses what to try, and alone knows every ecosystem.
 //!
 //! The supported API is [`pipeline`], with the types in its signatures. Modules that it does not need are hidden from these docs.
 //!
@@ -22,6 +22,7 @@ mod earlier_paths;
 pub mod ecosystem;
 mod ecosystems;
 pub mod environment;
+mod executor;
 #[cfg_attr(doc, doc(hidden))]
 pub mod fetch;
 pub mod finding;
@@ -34,6 +35,8 @@ pub mod pipeline;
 pub mod proxy;
 #[cfg_attr(doc, doc(hidden))]
 pub mod rebuild;
+#[cfg_attr(doc, doc(hidden))]
+pub mod recipe;
 pub mod sandbox;
 pub mod toolchain;
 #[cfg_attr(doc, doc(hidden))]

@@ -19,13 +19,15 @@ mod large_files;
 mod look_up;
 mod memory;
 mod ordered;
+mod recipes;
 mod record;
 mod rehearsal;
 mod route;
+mod stored;
 pub mod time_limit;
+mod trial;
 mod uncounted;
 mod unequipped;
-mod waiting;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
@@ -34,7 +36,7 @@ use std::time::{Duration, SystemTime};
 pub use compared::ComparisonDetails;
 use futures::future::BoxFuture;
 pub use inputs::has_blocked_input;
-use quorate_inspect::definition::{DefinitionError, Definitions, Settings};
+use quorate_inspect::definition::{DefinitionError, Definitions};
 pub use quorate_inspect::git::Forges;
 use quorate_inspect::git::GitAccess;
 pub use quorate_inspect::inspector::upgrade::Upgrade;
@@ -66,8 +68,10 @@ use crate::ecosystems::npm::Npm;
 use crate::ecosystems::pypi::Pypi;
 use crate::environment::{EnvironmentError, Host, ImageRule, Surroundings};
 use crate::finding::Finding;
+pub use crate::recipe::{RecipeError, WrittenRecipe};
 use crate::sandbox::{self, Limits, Sandbox, SandboxError};
 use fallback::{Sources, Target};
+pub use recipes::recipe_of;
 use record::Record;
 pub use rehearsal::{Place, Rehearsal};
 use route::{Routed, standalone};
@@ -174,6 +178,9 @@ pub enum Step {
 pub trait Progress: Send + Sync {
     /// A step has begun.
     fn step(&self, step: Step, detail: &str);
+
+    /// An attempt has ended. It has the form of those in [`Finding::attempts`], which a job that is stopped does not return.
+    fn attempted(&self, _attempt: &serde_json::Value) {}
 }
 
 /// Ignores the progress.
@@ -336,6 +343,7 @@ pub struct Engine {
     inspector: Inspector,
     host: OnceCell<Surroundings>,
     comparisons: kept::KeptComparisons,
+    recipes: recipes::OwnRecipes,
     /// What others have reported about the inputs of builds.
     reports: inputs::Reports,
     /// Whether the files are not uploaded yet. Nobody knows then how old their inputs will be.
@@ -409,6 +417,7 @@ impl Engine {
             inspector: Inspector::new(context.services())?.with_definitions(context.definitions.clone()),
             host: OnceCell::new(),
             comparisons: kept::KeptComparisons::default(),
+            recipes: recipes::OwnRecipes::of(&context.definitions)?,
             reports: inputs::Reports::new(&context)?,
             is_rehearsal: false,
             judges_inputs_at_age: None,
@@ -428,7 +437,10 @@ impl Engine {
     /// By default, it is the configured npm registry. Call this if a scanned project may have chosen that one.
     #[must_use]
     pub fn with_toolchain_registry(mut self, registry: Option<String>) -> Self {
-        self.npm.toolchain_registry = registry;
+        for executor in [&mut self.pypi.executor, &mut self.cargo.executor, &mut self.maven.executor] {
+            executor.tool_sources.npm_registry.clone_from(&registry);
+        }
+        self.npm.executor.tool_sources.npm_registry = registry;
         self
     }
 
@@ -472,6 +484,7 @@ impl Engine {
     ) -> BoxFuture<'a, Result<Finding, RebuildError>> {
         Box::pin(async move {
             let job = &job.without_secret().with_chosen_file()?;
+            self.check_local_recipe(&job.package)?;
             let examine = || async move {
                 match job.package.kind() {
                     Some(PackageType::Cargo) => Box::pin(self.rebuild_as(&self.cargo, job, refusal, progress)).await,
@@ -511,25 +524,6 @@ impl Engine {
         Ok(files.into_iter().map(|file| job(Some(file))).collect())
     }
 
-    /// Infers the source and settings of a build, in the fields of a definition. Builds nothing.
-    pub fn infer<'a>(&'a self, job: &'a Job) -> BoxFuture<'a, Result<Settings, RebuildError>> {
-        Box::pin(async move {
-            let job = &job.without_secret().with_chosen_file()?;
-            let infer = async {
-                match job.package.kind() {
-                    Some(PackageType::Cargo) => Box::pin(self.infer_as(&self.cargo, job)).await,
-                    Some(PackageType::Deb) => Box::pin(self.infer_as(&self.deb, job)).await,
-                    Some(PackageType::Golang) => Box::pin(self.infer_as(&self.golang, job)).await,
-                    Some(PackageType::Maven) => Box::pin(self.infer_as(&self.maven, job)).await,
-                    Some(PackageType::Npm) => Box::pin(self.infer_as(&self.npm, job)).await,
-                    Some(PackageType::Pypi) => Box::pin(self.infer_as(&self.pypi, job)).await,
-                    None => Err(RebuildError::Ecosystem(Box::new(job.package.clone()))),
-                }
-            };
-            self.inspector.scope(&job.package).run(infer).await
-        })
-    }
-
     async fn rebuild_as<E: Routed>(
         &self,
         ecosystem: &E,
@@ -553,7 +547,8 @@ impl Engine {
                     Some(definition) => self.defined(definition, ecosystem, *release, &mut record).await?,
                     None => (*release, Vec::new()),
                 };
-                let target = Target { ecosystem, release: &release, refusal: own.or(refusal), deferral: refusal, progress };
+                let recipe = self.recipes.find(&release.package);
+                let target = Target { ecosystem, release: &release, recipe, refusal: own.or(refusal), deferral: refusal, progress };
                 let mut finding = match (&job.way.commit, target.refusal) {
                     (None, _) => Box::pin(E::finding(self, &target, &mut record)).await?,
                     // An ordered commit is not the release's own, so there is nothing to account for.
@@ -561,8 +556,8 @@ impl Engine {
                     (Some(_), Some(reason)) => record.unbuilt(&release, Outcome::NotAttempted { reason }),
                 };
                 finding.assists.splice(0..0, assists);
-                self.held_against(ecosystem.attestation(&release.facts), &release, job.way.is_usual() && definition.is_none(), finding)
-                    .await?
+                let is_usual = job.way.is_usual() && definition.is_none();
+                self.held_against(ecosystem.attestation(&release.facts), &release, is_usual, finding).await?
             }
         };
         Ok(record.close(ordered::marked(&job.way, finding), now()))

@@ -32,6 +32,7 @@ mod run;
 mod scratch;
 mod seccomp;
 mod space;
+mod spec;
 mod tree;
 mod users;
 mod wanted;

@@ -5,8 +5,8 @@ use std::process::ExitCode;
 
 use anyhow::Context as _;
 use clap::Subcommand;
-use quorate_engine::definition::{self, Definition, Settings};
-use quorate_engine::pipeline::Job;
+use quorate_engine::pipeline::{Job, WrittenRecipe};
+use quorate_inspect::definition::{Definition, DefinitionFile, RecipeDefinition, Settings};
 use serde_json::{Value, json};
 
 use super::Format;
@@ -37,11 +37,18 @@ pub(crate) struct Args {
 
 pub(crate) async fn run(command: Command) -> anyhow::Result<ExitCode> {
     let Command::Check(args) = command;
-    let definitions = args.files.iter().map(|file| definition::read(file)).collect::<Result<Vec<_>, _>>()?;
+    let definitions = args.files.iter().map(|file| DefinitionFile::read(file)).collect::<Result<Vec<_>, _>>()?;
     let scratch = super::engine::scratch()?;
     let engine = args.engine.engine(scratch.path())?;
     let mut views = Vec::new();
     for (file, definition) in args.files.iter().zip(&definitions) {
+        let definition = match definition {
+            DefinitionFile::Overrides(definition) => definition,
+            DefinitionFile::Recipe(definition) => {
+                views.push(recipe_view(definition).with_context(|| format!("cannot use the definition {}", file.display()))?);
+                continue;
+            }
+        };
         let job = Job { file: definition.artifact.clone(), ..Job::of(definition.package.clone()) };
         let inferred = engine.infer(&job).await.with_context(|| format!("inferring for {}", file.display()))?;
         views.push(view(definition, &inferred));
@@ -72,9 +79,21 @@ fn view(definition: &Definition, inferred: &Settings) -> Value {
     })
 }
 
+/// Checks the recipe of a definition. It replaces no inferred value, so it cannot drift.
+fn recipe_view(definition: &RecipeDefinition) -> anyhow::Result<Value> {
+    WrittenRecipe::of_definition(definition)?;
+    Ok(json!({
+        "package": definition.package, "artifact": null, "reason": definition.reason, "digest": definition.digest,
+        "overrides": [], "drifted": false, "recipe": definition.recipe,
+    }))
+}
+
 fn print(view: &Value) {
     let text = |value: &Value| value.as_str().unwrap_or("nothing").to_owned();
     println!("{}  {}", text(&view["package"]), text(&view["reason"]));
+    if view["recipe"].is_string() {
+        println!("  the recipe is valid");
+    }
     for row in view["overrides"].as_array().into_iter().flatten() {
         let drifted =
             if row["drifted"] == true { format!("  DRIFTED: reviewed against {}", text(&row["insteadOf"])) } else { String::new() };

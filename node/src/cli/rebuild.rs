@@ -1,10 +1,12 @@
 //! `quorate-node rebuild`: rebuilds one artifact or a list of them, without peers.
 
+mod attempts;
 mod batch;
 pub(super) mod report;
 mod standalone;
 mod table;
 
+use std::io::Read as _;
 use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -14,7 +16,7 @@ use std::time::Duration;
 use anyhow::Context as _;
 use quorate_engine::finding::Finding;
 use quorate_engine::pipeline::time_limit::within;
-use quorate_engine::pipeline::{Disposition, Engine, Job, Progress, RebuildError, Step};
+use quorate_engine::pipeline::{Disposition, Engine, Job, Progress, RebuildError, Step, WrittenRecipe, recipe_of};
 use quorate_lockfile::selector::parse_selector;
 use quorate_proto::account::{Account, Conclusion};
 use quorate_proto::build_witness::Salt;
@@ -26,6 +28,7 @@ use serde_json::{Value, json};
 
 use super::engine::EngineArgs;
 use super::{Format, print};
+use attempts::Attempts;
 
 /// Exit code if the rebuilt file differs, or the account accuses the release.
 pub(super) const DIFFERENT: u8 = 1;
@@ -73,9 +76,15 @@ pub(crate) struct Args {
     /// Build with the current tools, instead of the versions from the time of publication
     #[arg(long, conflicts_with = "list")]
     newest_tools: bool,
+    /// Print the recipe of the first attempt, and build nothing
+    #[arg(long, conflicts_with_all = ["list", "image", "provenance", "out", "format"])]
+    print_recipe: bool,
+    /// Build by this recipe, instead of an inferred or committed one
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["list", "image", "provenance"])]
+    recipe: Option<PathBuf>,
     #[command(flatten)]
     engine: EngineArgs,
-    /// Directory for the rebuilt file, the differences and the provenance
+    /// Directory for the rebuilt file, the differences, the recipe and the provenance
     ///
     /// With `--list`, a file for the results.
     #[arg(long, value_name = "DIR")]
@@ -87,7 +96,12 @@ pub(crate) struct Args {
 
 pub(crate) async fn run(args: Args) -> anyhow::Result<ExitCode> {
     let scratch = super::engine::scratch()?;
-    let engine = Arc::new(args.engine.engine(scratch.path())?.judging_inputs_at_age(args.inputs_at_age.map(Duration::from_secs)));
+    let mut engine = args.engine.engine(scratch.path())?.judging_inputs_at_age(args.inputs_at_age.map(Duration::from_secs));
+    if let Some(path) = &args.recipe {
+        let recipe = read_recipe(path).with_context(|| format!("cannot use the recipe {}", path.display()))?;
+        engine = engine.with_recipe(recipe, &path.file_name().unwrap_or_default().to_string_lossy());
+    }
+    let engine = Arc::new(engine);
     let time_limit = args.time_limit.map(Duration::from_secs);
     let _in_use = engine.cache().lock_for_use().context("locking the cache")?;
     engine.accept_signers(&args.standalone.signers()?)?;
@@ -97,14 +111,20 @@ pub(crate) async fn run(args: Args) -> anyhow::Result<ExitCode> {
     }
     let provenance = args.standalone.documents()?;
     let job = job(&args, &engine, &provenance).await?;
+    if args.print_recipe {
+        print(&engine.recipe(&job).await.map_err(with_hint)?)?;
+        return Ok(ExitCode::SUCCESS);
+    }
+    let attempts = Arc::new(Attempts::beside(StderrProgress));
     let rebuild = {
-        let engine = Arc::clone(&engine);
-        async move { engine.rebuild_attested(&job, &provenance, &StderrProgress).await }
+        let (engine, attempts) = (Arc::clone(&engine), Arc::clone(&attempts));
+        async move { engine.rebuild_attested(&job, &provenance, &*attempts).await }
     };
     let finding = match within(time_limit.unwrap_or(Duration::MAX), rebuild).await {
         Ok(Ok(finding)) => finding,
         Err(stopped) => {
             eprintln!("error: {stopped}: pass a longer --time-limit");
+            attempts.made().iter().for_each(|attempt| eprintln!("{:>8}  {}", "attempt", super::clean(&attempts::line(attempt))));
             return Ok(ExitCode::from(NOT_ENOUGH_EVIDENCE));
         }
         Ok(Err(error @ (RebuildError::Waiting(_) | RebuildError::Resolve(_)))) => {
@@ -121,6 +141,12 @@ pub(crate) async fn run(args: Args) -> anyhow::Result<ExitCode> {
         Format::Human => print(&report::report(&finding))?,
     }
     Ok(ExitCode::from(exit_code(&finding)))
+}
+
+fn read_recipe(path: &Path) -> anyhow::Result<WrittenRecipe> {
+    let mut bytes = Vec::new();
+    std::fs::File::open(path)?.take(WrittenRecipe::BYTES_MAX + 1).read_to_end(&mut bytes)?;
+    Ok(WrittenRecipe::parse(&bytes)?)
 }
 
 /// Prints each step on stderr.
@@ -246,6 +272,9 @@ pub(super) fn keep(cache: &Cache, finding: &Finding, out: &Path) -> std::io::Res
     std::fs::write(out.join("finding.json"), json(view(finding))?)?;
     if let Some(provenance) = &finding.provenance {
         std::fs::write(out.join("provenance.json"), json(json!(provenance))?)?;
+    }
+    if let Some(recipe) = recipe_of(finding) {
+        std::fs::write(out.join("recipe.toml"), recipe)?;
     }
     for blob in &finding.blobs {
         let name = match Digest::of(blob) {

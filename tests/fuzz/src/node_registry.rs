@@ -134,7 +134,6 @@ fn node_words(text: &str) {
     for package in scripts::called_packages(&manifest, &steps) {
         assert!(!package.starts_with('-'), "{package}");
     }
-    let _ = scripts::is_built(&manifest);
 }
 
 /// An index file is about one crate. A yanked version that the proxy shows as not yanked is otherwise the same.

@@ -77,7 +77,8 @@ FILES = [
         "Text",
         "proto/scan/compare/src/definition.rs",
         """A build definition overrides the build settings that are inferred for one release. It is a `.yaml` file of at most 64 KiB,
-        below the directory that `--definitions` or a node's `build.definitions` names.""",
+        below the directory that `--definitions` or a node's `build.definitions` names. A definition of version 2 has a
+        [recipe for a range of versions](recipes.md#adopt-a-recipe-as-an-operator) instead.""",
     ),
 ]
 # The page's name for each Rust type that is not described by its fields or variants.

@@ -15,7 +15,6 @@ use url::Url;
 
 use super::Suite;
 use super::debian::{KEYRING, SUITES};
-use super::snapshot::Snapshots;
 
 const APT: &str = "/etc/apt";
 /// Version numbers of Debian, which package URLs may use instead of names.
@@ -44,12 +43,7 @@ pub struct ArchiveSettings {
 }
 
 impl ArchiveSettings {
-    /// The snapshot archive, if there is one.
-    pub fn snapshots(&self) -> Option<Snapshots> {
-        self.snapshot_url.clone().map(|url| Snapshots { url, keyring: self.keyring() })
-    }
-
-    fn keyring(&self) -> PathBuf {
+    pub(super) fn keyring(&self) -> PathBuf {
         self.keyring.clone().unwrap_or_else(|| KEYRING.into())
     }
 

@@ -11,7 +11,7 @@ use quorate_registries::{Http, RegistryError};
 use url::Url;
 
 use super::Suite;
-use super::address::Family;
+use super::address::{ArchiveSettings, Family};
 
 /// A snapshot archive.
 #[derive(Clone, Debug)]
@@ -48,5 +48,12 @@ impl Snapshots {
 
     fn suite(&self, archive: Archive, stamp: &str, name: &str) -> Suite {
         Suite { archive: archive.at(&self.url, stamp), name: name.to_owned(), keyring: self.keyring.clone() }
+    }
+}
+
+impl ArchiveSettings {
+    /// The snapshot archive, if there is one.
+    pub fn snapshots(&self) -> Option<Snapshots> {
+        self.snapshot_url.clone().map(|url| Snapshots { url, keyring: self.keyring() })
     }
 }

@@ -1,15 +1,8 @@
 //! Rebuilds crates. Each version of a crate has one `.crate` file, which cargo packs from a repository.
 
-mod amend;
-pub mod fetch;
-mod lock;
 pub mod plan;
-pub mod proxy;
-pub mod rebuild;
 pub mod resolve;
-pub mod toolchain;
 pub mod watch;
-mod workflow;
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -35,19 +28,25 @@ use tokio::sync::OnceCell;
 use crate::build_dir::{BuildDir, BuildError, Failure};
 use crate::ecosystem::PackageEcosystem;
 use crate::ecosystem::{Context, Described, Ecosystem, Given, ListError, Listed, Tried, object, refuse_environment};
+use crate::executor::cargo::SPARSE_SINCE;
+pub use crate::executor::proxies::cargo as proxy;
+use crate::executor::subject::{OwnRegistry, Subject};
+pub use crate::executor::toolchains::cargo as toolchain;
+use crate::executor::toolchains::cargo::failure_of;
+use crate::executor::{Execution, Executor};
 use crate::fetch::Inputs;
 use crate::rebuild::Built;
-use plan::{Attempt, Basis, BuildPlan, Checkout, Choice, IndexKind};
-use proxy::{TimeMachine, Withheld};
+use crate::recipe::{FromUpload, Output, WrittenRecipe};
+use plan::{Attempt, Basis, Choice};
+use proxy::Withheld;
 use resolve::Manifest;
 use toolchain::{Cargo, Cargos, ToolchainError, words};
-pub(crate) use workflow::WorkflowCargo;
 
 /// The cargo ecosystem.
 #[derive(Debug)]
 pub struct Crates {
     context: Context,
-    cargos: Cargos,
+    pub(crate) executor: Executor,
     pub(crate) reader: CrateRegistry,
     /// Index lines of the crate `cargo`. They give the release date of each cargo version.
     releases: OnceCell<Vec<Line>>,
@@ -56,9 +55,8 @@ pub struct Crates {
 impl Crates {
     /// Creates the ecosystem. Asks the registry and cargo nothing yet.
     pub fn new(context: Context) -> Self {
-        let cargos = Cargos::new(context.clone());
         let reader = CrateRegistry::new(Arc::new(context.services()));
-        Self { context, cargos, reader, releases: OnceCell::new() }
+        Self { executor: Executor::new(context.clone()), context, reader, releases: OnceCell::new() }
     }
 
     /// The default registry.
@@ -68,7 +66,7 @@ impl Crates {
 
     /// The versions of cargo that this machine has or can get.
     pub fn cargos(&self) -> &Cargos {
-        &self.cargos
+        &self.executor.tool_sources.cargos
     }
 
     /// Index lines that give the release date of each cargo version, from the artifact's own registry or else the
@@ -88,10 +86,41 @@ impl Crates {
 
     async fn cargo(&self, facts: &Facts, choice: &Choice) -> Result<Cargo, ToolchainError> {
         match choice {
-            Choice::Nearest => self.cargos.nearest(facts.cargos.first().map(|version| version.minor), self.context.toolchains).await,
-            Choice::Newest => self.cargos.nearest(None, self.context.toolchains).await,
-            Choice::Version(version) => self.cargos.version(version.minor).await,
+            Choice::Nearest => self.cargos().nearest(facts.cargos.first().map(|version| version.minor), self.context.toolchains).await,
+            Choice::Newest => self.cargos().nearest(None, self.context.toolchains).await,
+            Choice::Version(version) => self.cargos().version(version.minor).await,
         }
+    }
+
+    /// Plans an attempt, lets a `written` recipe replace parts of it, and gets the tools.
+    async fn prepare(
+        &self,
+        release: &Release<Facts>,
+        candidate: &Candidate,
+        laid_out: &LaidOut<Manifest>,
+        attempt: &Attempt,
+        written: Option<&WrittenRecipe>,
+    ) -> Result<Execution, BuildError> {
+        let failed = |error: &(dyn std::error::Error + 'static)| Failure::found(Phase::Plan, crate::proxy::describe(error));
+        refuse_environment(&release.settings, "a crate")?;
+        // A reviewed definition has priority over the plan's own choice.
+        let defined = release.settings.get(&Field::Tool("cargo".to_owned())).and_then(|text| text.parse().ok());
+        let cargo =
+            self.cargo(&release.facts, &defined.map_or_else(|| attempt.cargo.clone(), Choice::Version)).await.map_err(failure_of)?;
+        let basis = Basis {
+            facts: &release.facts,
+            folder: laid_out.folder.clone(),
+            manifest: &laid_out.manifest,
+            is_commit: matches!(candidate.material, Material::Commit { .. }),
+            lost_commit: lost_commit(&candidate.material, &release.facts.published).await.map_err(|error| failed(&error))?,
+            cargo: &cargo.version,
+        };
+        let plan = plan::plan(&basis, attempt).map_err(|error| failed(&error))?.following(written)?;
+        let registry = self.reader.client_for_builds(&release.package).await.map_err(|error| BuildError::Registry(error.to_string()))?;
+        let (Facts { name, version, .. }, published_at) = (&release.facts, release.registry.published_at);
+        let withheld = Withheld { name: name.clone(), version: version.clone(), digest: release.digest, published_at };
+        let subject = Subject::new(candidate, &release.file, published_at, OwnRegistry::Cargo(Arc::new(registry), withheld));
+        self.executor.prepare(plan, Subject { cargo: Some(cargo), ..subject }).await
     }
 }
 
@@ -108,7 +137,7 @@ impl Ecosystem for Crates {
     type Facts = Facts;
     type Manifest = Manifest;
     type Attempt = Attempt;
-    type Plan = BuildPlan;
+    type Plan = Execution;
 
     const BUILD_TYPE: &'static str = "urn:quorate:build/cargo/v1";
     const FALLBACK_ORDER: &'static [SourceTier] = &[SourceTier::Git];
@@ -124,7 +153,7 @@ impl Ecosystem for Crates {
 
     async fn facts(&self, listed: Listed<Listing>, download: &Download) -> Facts {
         let releases = self.releases(listed.listing.client()).await;
-        let held = self.cargos.held().await;
+        let held = self.cargos().held().await;
         let published_at = listed.listing.published_at();
         let facts = self.reader.facts(listed, download).await;
         Facts { cargos: plan::cargos(releases, published_at, &facts.published.fingerprint, &held), held, ..facts }
@@ -151,87 +180,49 @@ impl Ecosystem for Crates {
         candidate: &Candidate,
         laid_out: &LaidOut<Manifest>,
         attempt: &Attempt,
-    ) -> Result<BuildPlan, BuildError> {
-        let failed =
-            |error: &(dyn std::error::Error + 'static)| BuildError::from(Failure::found(Phase::Plan, crate::proxy::describe(error)));
-        refuse_environment(&release.settings, "a crate")?;
-        // A reviewed definition has priority over the plan's own choice.
-        let defined = release.settings.get(&Field::Tool("cargo".to_owned())).and_then(|text| text.parse().ok());
-        let choice = defined.map_or_else(|| attempt.cargo.clone(), Choice::Version);
-        let cargo = self.cargo(&release.facts, &choice).await.map_err(|error| match error {
-            ToolchainError::Disk(error) => BuildError::Disk(error),
-            // The cause names this node's mirror, which is no fact about the crate. The nearest cargo is tried next.
-            ToolchainError::Download { minor, source } => {
-                tracing::warn!("cannot get cargo 1.{minor}: {}", crate::proxy::describe(&*source));
-                Failure::found(Phase::Plan, format!("cargo 1.{minor} is not on this machine")).into()
-            }
-            error => failed(&error),
-        })?;
-        let checkout = match &candidate.material {
-            Material::Commit { repository, commit, submodules } => {
-                Checkout::Commit { repository: repository.clone(), commit: commit.clone(), submodules: submodules.clone() }
-            }
-            Material::Archive { .. } | Material::Files(_) => Checkout::None,
-        };
-        let lost_commit = lost_commit(&checkout, &release.facts.published).await;
-        let basis = Basis {
-            facts: &release.facts,
-            published_at: release.registry.published_at,
-            folder: laid_out.folder.clone(),
-            manifest: &laid_out.manifest,
-            checkout,
-            lost_commit: lost_commit.map_err(|error| failed(&error))?,
-            cargo,
-        };
-        plan::plan(basis, attempt).map_err(|error| failed(&error))
+    ) -> Result<Execution, BuildError> {
+        self.prepare(release, candidate, laid_out, attempt, None).await
     }
 
-    fn describe(&self, plan: &BuildPlan) -> Described {
+    async fn plan_written(
+        &self,
+        release: &Release<Facts>,
+        candidate: &Candidate,
+        laid_out: &LaidOut<Manifest>,
+        written: &WrittenRecipe,
+    ) -> Result<Execution, BuildError> {
+        let attempt = plan::for_written(&release.facts, &laid_out.manifest, written.names(FromUpload::LockFile), self.context.toolchains);
+        self.prepare(release, candidate, laid_out, &attempt, Some(written)).await
+    }
+
+    fn describe(&self, execution: &Execution) -> Described {
+        let (Some(cargo), Output::Cargo(step)) = (&execution.tools.cargo, &execution.recipe.output) else { return Described::default() };
         let parameters = object(json!({
-            "cargo": plan.cargo.version.to_string(),
-            "cargoOrigin": plan.cargo.provenance.as_ref().map_or("installed", |provenance| words(provenance.how)),
-            "cargoProvenance": plan.cargo.provenance,
-            "arguments": plan.arguments,
-            "lock": if plan.lock.is_some() { "published" } else { "own" },
-            "index": if plan.index == IndexKind::Sparse { "sparse" } else { "git" },
-            "registryCutoff": plan.cutoff,
+            "cargo": cargo.version.to_string(),
+            "cargoOrigin": cargo.provenance.as_ref().map_or("installed", |provenance| words(provenance.how)),
+            "cargoProvenance": cargo.provenance,
+            "arguments": step.arguments,
+            "lock": if execution.recipe.from_upload.contains(&FromUpload::LockFile) { "published" } else { "own" },
+            "index": if cargo.version.minor >= SPARSE_SINCE { "sparse" } else { "git" },
+            "registryCutoff": execution.cutoff(),
         }));
-        Described {
-            words: format!("cargo {}", plan.cargo.version),
-            parameters,
-            assists: plan.assists.clone(),
-            settings: [(Field::Tool("cargo".to_owned()), plan.cargo.version.to_string())].into(),
-            tools: plan.cargo.tools.clone(),
-        }
+        let settings = [(Field::Tool("cargo".to_owned()), cargo.version.to_string())].into();
+        Described { settings, ..execution.describe(format!("cargo {}", cargo.version), parameters) }
     }
 
-    async fn fetch(&self, release: &Release<Facts>, build_dir: &BuildDir, plan: &BuildPlan) -> Result<Inputs, BuildError> {
-        let registry = self.reader.client_for_builds(&release.package).await.map_err(|error| BuildError::Registry(error.to_string()))?;
-        let withheld = Withheld {
-            name: release.facts.name.clone(),
-            version: release.facts.version.clone(),
-            digest: release.digest,
-            published_at: release.registry.published_at,
-        };
-        let machine = TimeMachine {
-            registry: Arc::new(registry),
-            cutoff: plan.cutoff,
-            withheld: Some(withheld),
-            http: self.context.http.clone(),
-            cache: self.context.cache.clone(),
-        };
-        fetch::fetch(build_dir, plan, machine).await
+    async fn fetch(&self, _: &Release<Facts>, build_dir: &BuildDir, execution: &Execution) -> Result<Inputs, BuildError> {
+        self.executor.fetch(execution, build_dir).await
     }
 
-    async fn rebuild(&self, release: &Release<Facts>, build_dir: &BuildDir, plan: &BuildPlan) -> Result<Built, BuildError> {
-        rebuild::rebuild(build_dir, plan, &release.file, &self.context.cache).await
+    async fn rebuild(&self, _: &Release<Facts>, build_dir: &BuildDir, execution: &Execution) -> Result<Built, BuildError> {
+        self.executor.finish(execution, build_dir).await
     }
 }
 
 /// The commit that the published file names, if it cannot give that file: the repository does not have it, because projects rewrite
 /// their history, or the publisher had changes that were committed only later.
-async fn lost_commit(checkout: &Checkout, published: &Published) -> Result<Option<String>, GitError> {
-    let (Checkout::Commit { repository, commit, .. }, Some(named)) = (checkout, &published.commit) else { return Ok(None) };
+async fn lost_commit(material: &Material, published: &Published) -> Result<Option<String>, GitError> {
+    let (Material::Commit { repository, commit, .. }, Some(named)) = (material, &published.commit) else { return Ok(None) };
     let is_lost = named != commit && (published.is_dirty || repository.sizes(&[named.as_str()]).await? == [None]);
     Ok(is_lost.then(|| named.clone()))
 }

@@ -8,15 +8,11 @@ mod caches;
 mod flags;
 pub mod pack;
 mod plan;
-pub(crate) mod proxy;
 mod rebuild;
 mod recipes;
-mod toolchain;
-mod workflow;
 
 pub(crate) use caches::BuildCaches;
 pub use rebuild::{Compiled, Program, Request, compile};
-pub(crate) use workflow::WorkflowGo;
 
 /// The key of the module proxy among the configured registries.
 pub const REGISTRY: &str = quorate_inspect::services::GO_PROXY;

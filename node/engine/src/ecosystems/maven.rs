@@ -1,15 +1,13 @@
 //! Rebuilds the jars, source jars and POMs of a Maven repository. Implements `docs/spec/build-types.md`, section "Maven".
 
-mod build;
 mod hints;
-mod jdk;
 mod plan;
-mod proxy;
 pub mod watch;
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use quorate_inspect::definition::Field;
 pub use quorate_inspect::registry::maven::{Facts, Listing};
 use quorate_inspect::registry::maven::{MavenRepository, Part};
 use quorate_inspect::registry::{PackageRegistry as _, Registry as _};
@@ -21,13 +19,19 @@ use quorate_proto::{FileName, Purl};
 use quorate_registries::{Download, RegistryError};
 use quorate_rules::contents::Contents;
 use quorate_rules::differences::DifferenceWeight;
+use quorate_rules::packaging::maven::pom::POM;
+use serde_json::{Map, json};
 
 use crate::build_dir::{BuildDir, BuildError};
 use crate::ecosystem::PackageEcosystem;
-use crate::ecosystem::{Context, Described, Ecosystem, Given, ListError, Listed, Tried};
+use crate::ecosystem::{Context, Described, Ecosystem, Given, ListError, Listed, Tried, object};
+use crate::executor::subject::{OwnRegistry, Subject};
+use crate::executor::{Execution, Executor};
 use crate::fetch::Inputs;
 use crate::rebuild::Built;
-use plan::{Attempt, Plan, Project};
+use crate::recipe::{Output, ToolName, WrittenRecipe};
+use hints::Hints;
+use plan::{Attempt, Project};
 
 /// The key of a copy of Reproducible Central's folder `content` among the configured registries.
 pub const HINTS: &str = "buildspecs";
@@ -36,13 +40,30 @@ pub const HINTS: &str = "buildspecs";
 #[derive(Debug)]
 pub struct Maven {
     context: Context,
+    pub(crate) executor: Executor,
     pub(crate) reader: MavenRepository,
 }
 
 impl Maven {
     /// Creates the ecosystem. Asks the repository and Maven nothing yet.
     pub fn new(context: Context) -> Self {
-        Self { reader: MavenRepository::new(Arc::new(context.services())), context }
+        Self { reader: MavenRepository::new(Arc::new(context.services())), executor: Executor::new(context.clone()), context }
+    }
+
+    /// Plans an attempt, lets a `written` recipe replace parts of it, and gets the tools.
+    async fn prepare(
+        &self,
+        release: &Release<Facts>,
+        candidate: &Candidate,
+        at: &LaidOut<Project>,
+        attempt: Attempt,
+        written: Option<&WrittenRecipe>,
+    ) -> Result<Execution, BuildError> {
+        let listing = &release.facts.listing;
+        let hints = if listing.part() == Some(Part::Pom) { Hints::default() } else { Hints::of(&self.context, &listing.release).await? };
+        let plan = plan::plan(release, at, attempt, hints)?.following(written)?;
+        let registry = OwnRegistry::Maven(listing.repository.clone(), at.manifest.withheld(release));
+        self.executor.prepare(plan, Subject::new(candidate, &release.file, release.registry.published_at, registry)).await
     }
 }
 
@@ -63,7 +84,7 @@ impl Ecosystem for Maven {
     type Facts = Facts;
     type Manifest = Project;
     type Attempt = Attempt;
-    type Plan = Plan;
+    type Plan = Execution;
 
     const BUILD_TYPE: &'static str = "urn:quorate:build/maven/v1";
     const FALLBACK_ORDER: &'static [SourceTier] = &[SourceTier::Git];
@@ -109,28 +130,37 @@ impl Ecosystem for Maven {
         candidate: &Candidate,
         at: &LaidOut<Project>,
         attempt: &Attempt,
-    ) -> Result<Plan, BuildError> {
-        plan::plan(&self.context, release, candidate, at, *attempt).await
+    ) -> Result<Execution, BuildError> {
+        self.prepare(release, candidate, at, *attempt, None).await
     }
 
-    fn describe(&self, plan: &Plan) -> Described {
-        plan.describe()
+    async fn plan_written(
+        &self,
+        release: &Release<Facts>,
+        candidate: &Candidate,
+        at: &LaidOut<Project>,
+        written: &WrittenRecipe,
+    ) -> Result<Execution, BuildError> {
+        self.prepare(release, candidate, at, Attempt::first(&release.facts), Some(written)).await
     }
 
-    async fn fetch(&self, release: &Release<Facts>, build_dir: &BuildDir, plan: &Plan) -> Result<Inputs, BuildError> {
-        match plan {
-            Plan::Pom { .. } => Ok(Inputs::default()),
-            Plan::Build(plan) => build::fetch(&self.context, &release.facts.listing, build_dir, plan).await,
+    fn describe(&self, execution: &Execution) -> Described {
+        let Output::Maven(step) = &execution.recipe.output else { return execution.describe(POM.to_owned(), Map::new()) };
+        let [java, maven] = [ToolName::Java, ToolName::Maven].map(|name| execution.recipe.tools.get(&name).cloned().unwrap_or_default());
+        let runs = 1 + u8::from(step.twice);
+        let parameters = json!({ "java": java, "maven": maven, "options": step.java_options, "arguments": step.arguments, "runs": runs });
+        let described = execution.describe(format!("Maven {maven}, JDK {java}"), object(parameters));
+        Described {
+            settings: [("java", java), ("maven", maven)].map(|(tool, version)| (Field::Tool(tool.to_owned()), version)).into(),
+            ..described
         }
     }
 
-    async fn rebuild(&self, release: &Release<Facts>, build_dir: &BuildDir, plan: &Plan) -> Result<Built, BuildError> {
-        match plan {
-            Plan::Pom { text, .. } => {
-                let (digest, _) = self.context.cache.put(text)?;
-                Ok(Built::by_node(release.file.clone(), digest, text.len() as u64))
-            }
-            Plan::Build(plan) => build::rebuild(&self.context, release, build_dir, plan).await,
-        }
+    async fn fetch(&self, _: &Release<Facts>, build_dir: &BuildDir, execution: &Execution) -> Result<Inputs, BuildError> {
+        self.executor.fetch(execution, build_dir).await
+    }
+
+    async fn rebuild(&self, _: &Release<Facts>, build_dir: &BuildDir, execution: &Execution) -> Result<Built, BuildError> {
+        self.executor.finish(execution, build_dir).await
     }
 }

@@ -1,131 +1,90 @@
-//! Rebuilds npm packages: chooses node and the package manager, installs requirements, runs scripts and packs.
+//! Rebuilds npm packages. See `docs/spec/build-types.md`, section "npm".
 //!
-//! See `docs/spec/build-types.md`, section "npm".
+//! [`source`] reads the project, [`plan`] infers a recipe from it, and the executor runs that. If the result does not match, `attempts`
+//! decides whether another recipe is worth a try. This module only connects them with the registry and the pipeline.
 
-mod action;
+mod attempts;
 pub(crate) mod bundle;
-pub mod environment;
-mod equip;
-pub mod fetch;
 pub mod plan;
-pub mod proxy;
-pub mod rebuild;
 pub mod resolve;
-mod run;
-mod shared;
 pub mod source;
-pub mod toolchain;
-mod turn;
 pub mod watch;
+mod zlib;
 
 use std::collections::BTreeMap;
-use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
-use std::sync::Mutex;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
-use quorate_inspect::checkout::tree;
 use quorate_inspect::definition::Field;
-use quorate_inspect::git::repository::adopt::Head;
 use quorate_inspect::registry::npm::NpmRegistry;
 pub use quorate_inspect::registry::npm::release;
 use quorate_inspect::registry::{PackageRegistry as _, Registry as _};
 use quorate_inspect::release::Release;
 use quorate_inspect::release::unpublished::Unpublished;
 use quorate_inspect::source::{Candidate, LaidOut, ResolveError, SourceTier};
-use quorate_proto::result::{Assist, Phase};
-use quorate_proto::{Digest, FileName, PackageType, Purl, Timestamp};
-use quorate_registries::address::AddressError;
+use quorate_proto::result::{Assist, Phase, Tool};
+use quorate_proto::{Digest, FileName, Purl, Timestamp};
 use quorate_registries::attestation::Attestation;
-use quorate_registries::cache::digest_of;
 use quorate_registries::{Download, RegistryError};
-use release::{Archive, Facts, Published};
+use release::{Facts, Published};
 use serde_json::json;
-use tokio::sync::OnceCell;
-use url::Url;
 
-use crate::build_dir::shelf::{Origin, Shelf};
-use crate::build_dir::{BuildDir, BuildError, Failure, SOURCE};
-use crate::ecosystem::PackageEcosystem;
+use crate::build_dir::{BuildDir, BuildError, Failure, locked};
 use crate::ecosystem::{
-    Context, Described, Ecosystem, Given, ListError, Listed, ToolchainUse, Tried, object, refuse_environment, tools_in_words,
+    Context, Described, Ecosystem, Given, LEFT_OUT_ACTION, ListError, Listed, PackageEcosystem, Tried, assist, object, refuse_environment,
+    tools_in_words,
 };
-use crate::ecosystems::cargo::WorkflowCargo;
-use crate::ecosystems::go_programs::WorkflowGo;
-use crate::fetch::{Inputs, check_out};
+pub use crate::executor::proxies::npm as proxy;
+use crate::executor::subject::{OwnRegistry, Subject, UploadValue, from_upload};
+use crate::executor::toolchains::action::FetchedAction;
+pub use crate::executor::toolchains::node::machine as environment;
+pub use crate::executor::toolchains::npm as toolchain;
+use crate::executor::{Execution, Executor};
+use crate::fetch::Inputs;
 use crate::finding::Finding;
 use crate::rebuild::Built;
-use action::Located;
-use plan::attempts::{self, Offers};
+use crate::recipe::{Command, ToolName, Versions, WrittenRecipe};
+use plan::Evidence;
+use plan::attempt::{Attempt, Effort, Steps, View};
 use plan::era::Zlib;
-use plan::installer;
-use plan::packer::{self, Packer};
-use plan::recipe::Recipe;
-use plan::{Attempt, InstalledBy, SourceFiles, View, Work};
-use proxy::{Scope, TimeMachine, Withheld};
-use rebuild::bench::{Bench, Equipment};
-use rebuild::git_archive::GitArchive;
-use shared::Installation;
-use source::Project;
-use source::lock::Pins;
-pub use turn::Turn;
+use plan::packer::Packer;
+use plan::workflow::Workflow;
+use proxy::Withheld;
+use source::Source;
+
+/// The longest build with the project's tests. They must not hold up the answer about a file that differs.
+const FULL_BUILD_TIME_MAX: Duration = Duration::from_mins(2);
+/// The value of the parameter `installedBy` if the date has chosen the versions.
+const BY_TIME: &str = "time";
 
 /// The npm ecosystem.
 #[derive(Debug)]
 pub struct Npm {
     context: Context,
     pub(crate) reader: NpmRegistry,
-    /// The registry of node and the package managers. `None` stands for the one that this machine's npm uses.
-    pub(crate) toolchain_registry: Option<String>,
-    /// The same registry, once it has been looked up.
-    toolchain_url: OnceCell<Url>,
-    /// The zlib line of each artifact that was already tested, by the artifact's digest.
-    replayed: Mutex<BTreeMap<Digest, Option<Zlib>>>,
-    /// What packages of a workspace have left for the others.
-    installations: Shelf<Installation>,
-    /// The builds that actions of one commit share.
-    bundles: bundle::SharedBundles,
+    pub(crate) executor: Executor,
+    /// The line of zlib of each artifact that was already tested, by the artifact's digest.
+    zlib_lines: Mutex<BTreeMap<Digest, Option<Zlib>>>,
 }
 
-/// One way to make the package, with all details.
-#[derive(Clone, Debug)]
-pub enum BuildPlan {
-    /// A package manager builds and packs.
-    Package(Box<PackagePlan>),
-    /// `git archive` packs the commit.
-    GitArchive(GitArchive),
-}
-
-/// Everything that a build with npm needs.
-#[derive(Clone, Debug)]
-pub struct PackagePlan {
-    work: Work,
-    bench: Bench,
-    actions: Vec<Located>,
+/// A recipe that is ready to run, with what the provenance says besides.
+#[derive(Debug)]
+pub struct BuildPlan {
+    execution: Execution,
+    effort: Effort,
+    /// The names of the workflow and the scripts.
+    scripts: Vec<String>,
+    /// The name of the project's lock file.
+    lock_file: Option<&'static str>,
     zlib: Option<Zlib>,
-    assists: Vec<Assist>,
-    /// The commit of the source. Scripts may ask git about it and its files.
-    head: Option<Head>,
-    origin: Option<Origin>,
-    go: Option<WorkflowGo>,
-    cargo: Option<WorkflowCargo>,
-    turn: Turn,
 }
 
 impl Npm {
     /// Creates the ecosystem. Asks the registry nothing yet.
     pub fn new(context: Context) -> Self {
         let reader = NpmRegistry::new(Arc::new(context.services()));
-        let toolchain_registry = context.registries.get(PackageType::Npm.as_str()).cloned();
-        Self {
-            context,
-            reader,
-            toolchain_registry,
-            toolchain_url: OnceCell::new(),
-            replayed: Mutex::default(),
-            installations: Shelf::default(),
-            bundles: bundle::SharedBundles::default(),
-        }
+        Self { executor: Executor::new(context.clone()), context, reader, zlib_lines: Mutex::default() }
     }
 
     /// Treats these files as if this machine had run `npm publish` on them.
@@ -134,63 +93,78 @@ impl Npm {
         self.reader.assume_published(files, machine.map(|machine| machine.tools).unwrap_or_default());
     }
 
-    async fn machine(&self, release: &Release<Facts>, work: &Work) -> Result<TimeMachine, BuildError> {
-        let lost = |error: AddressError| BuildError::Registry(error.to_string());
-        let (pins, scope) = match &work.install {
-            Some(install) if matches!(install.by, InstalledBy::ForeignLock(_)) => (install.pins.clone(), Scope::Pinned),
-            Some(install) => (install.pins.clone(), Scope::All),
-            None => (Pins::default(), Scope::All),
-        };
-        let withheld = Withheld {
-            name: release.facts.name.clone(),
-            version: release.facts.version.clone(),
-            digest: release.digest,
-            others: release.way.without.clone(),
-        };
-        let registry = self.reader.client_for(&release.package).await.map_err(lost)?;
-        let choices = work.install.as_ref().map(|install| install.choices.clone()).unwrap_or_default();
-        Ok(TimeMachine { registry, cutoff: work.cutoff, pins, choices, scope, withheld, cache: self.context.cache.clone() })
-    }
-}
-
-/// The variables that the steps of a release workflow get.
-fn variables_of_runner(recipe: &Recipe, candidate: &Candidate) -> BTreeMap<String, String> {
-    recipe.variables.clone().into_iter().chain(variables_of_commit(candidate)).collect()
-}
-
-/// The variables that steps of a workflow expect. What they write for later steps is dropped.
-fn variables_of_commit(candidate: &Candidate) -> BTreeMap<String, String> {
-    let (commit, reference) = (candidate.source.commit.as_deref(), candidate.source.reference.as_deref());
-    let dropped = ["GITHUB_ENV", "GITHUB_OUTPUT", "GITHUB_PATH", "GITHUB_STEP_SUMMARY"].map(|name| (name, Some("/dev/null")));
-    let known = [
-        ("CI", Some("true")),
-        ("GIT_ALLOW_PROTOCOL", Some("file")),
-        ("GITHUB_WORKSPACE", Some(SOURCE)),
-        ("GITHUB_SHA", commit),
-        ("GITHUB_REF", reference),
-        ("GITHUB_REF_NAME", reference.map(|reference| reference.trim_start_matches("refs/tags/"))),
-        ("RUNNER_TEMP", Some("/tmp")),
-        // Otherwise node-gyp downloads the headers of node for other packages of the workspace.
-        ("npm_config_nodedir", Some("/usr")),
-    ];
-    known.into_iter().chain(dropped).filter_map(|(name, value)| Some((name.to_owned(), value?.to_owned()))).collect()
-}
-
-/// Finds the files of a published package in the source, and which of them have the same content.
-fn source_files(tree: &Path, folder: &Path, archive: &Archive) -> SourceFiles {
-    let mut source_files = SourceFiles::default();
-    for (path, member) in &archive.members {
-        let Ok(Some(file)) = tree::open(tree, &folder.join(path)) else { continue };
-        source_files.all.insert(path.clone());
-        let Ok(meta) = file.metadata() else { continue };
-        source_files.has_executables |= meta.permissions().mode() & 0o111 != 0;
-        // Compare sizes first: most changed files differ in size, and then need no hashing.
-        let is_as_long = meta.len() == member.size_bytes;
-        if is_as_long && digest_of(file).is_ok_and(|(digest, _)| digest == member.digest) {
-            source_files.same.insert(path.clone());
+    fn evidence<'a>(&self, release: &'a Release<Facts>, source: &'a Source) -> Evidence<'a> {
+        // A source is never newer than its artifact, but a mirror may report a later publication date.
+        let date = source.time.into_iter().chain(release.registry.published_at.map(Timestamp::unix_seconds)).min();
+        Evidence {
+            facts: &release.facts,
+            source,
+            settings: &release.settings,
+            date: date.filter(|_| !release.way.newest_tools),
+            zlib: locked(&self.zlib_lines).get(&release.digest).copied().flatten(),
+            toolchains: self.context.toolchains,
         }
     }
-    source_files
+
+    /// Plans an attempt, lets a `written` recipe replace parts of it, and gets the tools.
+    async fn prepare(
+        &self,
+        release: &Release<Facts>,
+        candidate: &Candidate,
+        laid_out: &LaidOut<Source>,
+        attempt: Attempt,
+        written: Option<&WrittenRecipe>,
+    ) -> Result<BuildPlan, BuildError> {
+        refuse_environment(&release.settings, "an npm build")?;
+        let source = &Source { time: candidate.time.or(laid_out.time), ..laid_out.manifest.clone() };
+        self.test_zlib(release, source, attempt).await?;
+        let evidence = self.evidence(release, source);
+        let (mut plan, mut scripts) = plan::plan(evidence, attempt)?;
+        if attempt.steps == Steps::Scripts {
+            plan.assists.extend(self.unavailable_action(source).await?);
+        }
+        plan.assists.extend(Workflow::left_out(source).filter(|_| written.is_none()));
+        let plan = plan.following(written)?;
+        if attempt.steps == Steps::Written {
+            scripts = plan.recipe.build.iter().map(Command::summary).collect();
+        }
+        let Facts { name, version, .. } = &release.facts;
+        let registry = self.reader.client_for(&release.package).await.map_err(|error| BuildError::Registry(error.to_string()))?;
+        let withheld =
+            Withheld { name: name.clone(), version: version.clone(), digest: release.digest, others: release.way.without.clone() };
+        let subject = Subject::new(candidate, &release.file, release.registry.published_at, OwnRegistry::Npm(registry, withheld));
+        let has_siblings = source.folder != source.project.root || source.project.is_pnpm_workspace;
+        let shared_as = (has_siblings && release.way.is_usual()).then(|| name.to_string());
+        let execution = self.executor.prepare(plan, Subject { shared_as, ..subject }).await?;
+        let lock_file = source.project.lock.as_ref().map(|lock| lock.kind.file());
+        Ok(BuildPlan { execution, effort: attempt.effort, scripts, lock_file, zlib: evidence.zlib })
+    }
+
+    /// Finds out which zlib has compressed the published file, if that can choose the node that packs.
+    async fn test_zlib(&self, release: &Release<Facts>, source: &Source, attempt: Attempt) -> Result<(), BuildError> {
+        let evidence = self.evidence(release, source);
+        let is_open = attempt.steps != Steps::GitArchive && attempt.view != View::Ordered && evidence.clients(attempt).0 == Packer::Npm;
+        if is_open
+            && !locked(&self.zlib_lines).contains_key(&release.digest)
+            && let Some(tools) = self.executor.tool_sources.of_node().await?
+        {
+            let line = zlib::find(&release.path, &evidence.basis(&Packer::Npm), &tools, &self.context).await?;
+            locked(&self.zlib_lines).insert(release.digest, line);
+        }
+        Ok(())
+    }
+
+    /// Names the first action of the release workflow that cannot be had.
+    async fn unavailable_action(&self, source: &Source) -> Result<Option<Assist>, BuildError> {
+        for action in Workflow::of_package(source).into_iter().flat_map(|workflow| workflow.commands).filter_map(|command| command.uses) {
+            if let Err(error) = FetchedAction::find(&action, &self.context).await {
+                let BuildError::Failed(_) = error else { return Err(error) };
+                let name = action.rsplit_once('@').unwrap_or_default().0;
+                return Ok(Some(assist(LEFT_OUT_ACTION, name, "the release workflow runs it, and its commit cannot be had")));
+            }
+        }
+        Ok(None)
+    }
 }
 
 impl PackageEcosystem for Npm {
@@ -198,7 +172,7 @@ impl PackageEcosystem for Npm {
 
     fn has_dated_inputs(built: &Finding) -> bool {
         let parameters = built.provenance.as_ref().map(|provenance| &provenance.predicate.build_definition.internal_parameters);
-        parameters.and_then(|all| all.get("installedBy")).is_some_and(|by| *by == plan::InstalledBy::Time.to_string())
+        parameters.and_then(|all| all.get("installedBy")).is_some_and(|by| *by == BY_TIME)
     }
 
     fn reader(&self) -> &NpmRegistry {
@@ -209,8 +183,8 @@ impl PackageEcosystem for Npm {
 impl Ecosystem for Npm {
     type Listing = Published;
     type Facts = Facts;
-    type Manifest = (Project, SourceFiles);
-    type Attempt = Turn;
+    type Manifest = Source;
+    type Attempt = Attempt;
     type Plan = BuildPlan;
 
     const BUILD_TYPE: &'static str = "urn:quorate:build/npm/v1";
@@ -243,176 +217,97 @@ impl Ecosystem for Npm {
         facts.attestation.as_ref()
     }
 
-    fn find(&self, release: &Release<Facts>, candidate: &Candidate, tree: &Path) -> Result<(PathBuf, Self::Manifest), ResolveError> {
-        let Facts { name, version, directory, archive, .. } = &release.facts;
-        let (folder, project) = match candidate.directory.as_deref().and_then(Path::to_str) {
-            Some(folder) => source::chosen(tree, name, version, folder)?,
-            None => source::find(tree, name, version, directory.as_deref())?,
-        };
-        let source_files = source_files(tree, &folder, archive);
-        Ok((folder, (project, source_files)))
+    fn find(&self, release: &Release<Facts>, candidate: &Candidate, tree: &Path) -> Result<(PathBuf, Source), ResolveError> {
+        Source::read(tree, candidate, &release.facts).map(|source| (source.folder.clone(), source))
     }
 
-    fn next_attempt(&self, tried: &[Tried<Turn>], release: &Release<Facts>, candidate: &Candidate) -> Option<Turn> {
-        Turn::after(tried, |tried, offers| {
-            if release.way.newest_tools {
-                return tried.is_empty().then_some(Attempt::Package(attempts::ORDERED));
-            }
-            let usual = || attempts::next_attempt(tried, &release.facts, &candidate.material, self.context.toolchains);
-            attempts::offered(tried, offers).or_else(|| usual().filter(|_| !attempts::is_settled(tried, offers)))
-        })
+    /// Only the source shows what else is worth a try, so every other attempt comes from [`Self::hinted_attempt`].
+    fn next_attempt(&self, tried: &[Tried<Attempt>], release: &Release<Facts>, _: &Candidate) -> Option<Attempt> {
+        let view = if release.way.newest_tools { View::Ordered } else { View::AsOfPublication };
+        tried.is_empty().then_some(Attempt { view, ..Attempt::SCRIPTS })
     }
 
-    fn left_open(&self, tried: &[Tried<Turn>]) -> Option<Assist> {
-        turn::unfinished_scripts(tried)
+    fn hinted_attempt(&self, tried: &[Tried<Attempt>], release: &Release<Facts>, source: &Source) -> Option<Attempt> {
+        attempts::next(self.evidence(release, source), tried).filter(|_| !release.way.newest_tools)
+    }
+
+    fn reusable_attempts(&self) -> Vec<Attempt> {
+        [Effort::Least, Effort::Usual, Effort::Full].map(|effort| Attempt { effort, ..Attempt::SCRIPTS }).into()
+    }
+
+    fn left_open(&self, tried: &[Tried<Attempt>]) -> Option<Assist> {
+        attempts::unfinished_scripts(tried)
     }
 
     async fn plan(
         &self,
         release: &Release<Facts>,
         candidate: &Candidate,
-        laid_out: &LaidOut<Self::Manifest>,
-        turn: &Turn,
+        laid_out: &LaidOut<Source>,
+        attempt: &Attempt,
     ) -> Result<BuildPlan, BuildError> {
-        refuse_environment(&release.settings, "an npm build")?;
-        let attempt = turn.attempt;
-        let Some(setup) = attempt.setup() else {
-            let plan = GitArchive::of(&release.facts.archive, candidate).map(BuildPlan::GitArchive);
-            return plan.ok_or_else(|| Failure::found(Phase::Plan, "`git archive` needs a commit").into());
-        };
-        let published_at = release.registry.published_at;
-        // Use the earliest date. A source is never newer than its artifact, but a mirror may report a later publication date.
-        let date = candidate.time.or(laid_out.time).into_iter().chain(published_at.map(Timestamp::unix_seconds)).min();
-        // Without a date, the newest tools are used.
-        let date = date.filter(|_| !release.way.newest_tools);
-        let (project, source_files) = &laid_out.manifest;
-        match (setup.view, &project.lock) {
-            (View::TodayLowest, Some(_)) => return Err(Failure::found(Phase::Plan, "the lock file already fixes all versions").into()),
-            (View::Unlocked, None) => return Err(Failure::found(Phase::Plan, "the source has no lock file").into()),
-            _ => {}
-        }
-        let (packer, manager) = match (self.context.toolchains, packer::packer(&release.facts.archive, project, date)) {
-            (ToolchainUse::Exact, packer) if attempt.is_own() => (packer, installer::own(project, date)),
-            // yarn packs only what it has installed.
-            (ToolchainUse::Machine, _) | (ToolchainUse::Exact, Packer::Yarn(_)) => (Packer::Npm, None),
-            (ToolchainUse::Exact, packer) => (packer, None),
-        };
-        let recipe = project.publication.as_ref().and_then(|publication| Recipe::of(publication, &laid_out.folder));
-        let has_recipe = recipe.is_some();
-        let is_workflow = matches!(attempt, Attempt::Workflow(_));
-        let left_out = action::left_out(recipe.as_ref().filter(|_| !is_workflow), &self.context).await?;
-        let recipe = recipe.filter(|_| is_workflow);
-        let commit = candidate.source.commit.clone();
-        let effort = turn.effort;
-        let context = plan::Context { source_files, commit: commit.as_deref(), packer, published_at, setup, manager, recipe, effort };
-        let work = plan::work(&release.facts, project, &laid_out.folder, context);
-        turn.offers.get_or_init(|| Offers::of(&work, has_recipe));
-        turn.skipped_scripts.raise_if(work.has_skipped_scripts);
-        if let Some(program) = plan::online_program(project, &work.steps) {
-            let summary = format!("the build runs `{program}`, which downloads its tools, and builds have no network");
-            return Err(Failure::found(Phase::Plan, summary).into());
-        }
-        let mut actions = Vec::new();
-        for action in work.recipe.iter().flat_map(Recipe::actions) {
-            actions.push(Located::find(action, &self.context).await?);
-        }
-        let (mut bench, zlib, mut assists) = self.bench(release, equip::Choice::of(project, date, setup.rank), &work).await?;
-        turn.search.refuse_repetition(&work, &bench)?;
-        let go = self.go(project, &work, &mut bench, &mut assists).await?;
-        let cargo = equip::cargo(project, &work, &mut bench, &mut assists).await;
-        bench.variables.extend(work.recipe.iter().flat_map(|recipe| variables_of_runner(recipe, candidate)));
-        bench.variables.extend(fetch::shell_variables(&work.checkers));
-        let assists = [assists, work.assists.clone(), left_out.into_iter().collect()].concat();
-        let (origin, turn) = (Origin::of(&candidate.source), turn.clone());
-        Ok(BuildPlan::Package(Box::new(PackagePlan {
-            work,
-            bench,
-            actions,
-            zlib,
-            assists,
-            head: candidate.head(),
-            origin,
-            go,
-            cargo,
-            turn,
-        })))
+        self.prepare(release, candidate, laid_out, *attempt, None).await
     }
 
-    fn describe(&self, plan: &BuildPlan) -> Described {
-        let PackagePlan { work, bench, actions, zlib, assists, go, cargo, .. } = match plan {
-            BuildPlan::Package(plan) => &**plan,
-            BuildPlan::GitArchive(plan) => return plan.describe(),
+    async fn plan_written(
+        &self,
+        release: &Release<Facts>,
+        candidate: &Candidate,
+        laid_out: &LaidOut<Source>,
+        written: &WrittenRecipe,
+    ) -> Result<BuildPlan, BuildError> {
+        let plain = self.next_attempt(&[], release, candidate).unwrap_or(Attempt::SCRIPTS);
+        let lacks_action = self.unavailable_action(&laid_out.manifest).await?.is_some();
+        let inferred = self.hinted_attempt(&[], release, &laid_out.manifest).filter(|_| !lacks_action).unwrap_or(plain);
+        let attempt = if written.has_commands() { Attempt { steps: Steps::Written, ..plain } } else { inferred };
+        self.prepare(release, candidate, laid_out, attempt, Some(written)).await
+    }
+
+    fn describe(&self, BuildPlan { execution, scripts, lock_file, zlib, .. }: &BuildPlan) -> Described {
+        let Execution { recipe, subject, tools, .. } = execution;
+        let Some((node, (packer, _))) = tools.node.as_ref().zip(recipe.output.of_node()) else {
+            let prefix = from_upload!(subject, UploadValue::TopFolder(top) => format!("{top}/"));
+            return execution
+                .describe("git archive".to_owned(), object(json!({ "packedWith": "git archive", "prefix": prefix, "scripts": [] })));
         };
         // pnpm and yarn take the place of npm.
-        let tools_of = |equipment: &Equipment, is_other: bool| match bench.other.as_ref().filter(|_| is_other) {
-            Some(other) => equipment.tools.iter().take(1).chain([&other.tool]).cloned().collect(),
-            None => equipment.tools.clone(),
+        let with = |runtime: &[Tool], name| {
+            [runtime[0].clone(), node.client(name).ok().filter(|_| name != ToolName::Npm).map_or(runtime[1].clone(), |other| other.tool)]
         };
-        let packing = tools_of(&bench.pack, work.packer != Packer::Npm);
-        let building = tools_of(&bench.build, work.install.as_ref().is_some_and(|install| install.manager.is_some()));
-        let [packed_with, built_with] = [&packing, &building].map(|tools| tools_in_words(tools));
-        let workflow = work.recipe.iter().map(|recipe| recipe.file.display().to_string());
-        let steps: Vec<_> = workflow.chain(work.steps.iter().map(ToString::to_string)).collect();
+        let install = recipe.install.iter().find_map(|step| step.of_node());
+        let packing = with(&node.pack.tools, packer);
+        let [packed_with, built_with] =
+            [&packing, &with(&node.build.tools, install.map_or(ToolName::Npm, |(name, _)| name))].map(|tools| tools_in_words(tools));
+        let installed_by = install.map(|(_, step)| match (step.versions, lock_file) {
+            (Some(Versions::ForeignLock), Some(file)) => file,
+            (Some(Versions::Lock) | None, Some(_)) => "lock",
+            _ => BY_TIME,
+        });
         let parameters = object(json!({
             "packedWith": packed_with,
             "builtWith": built_with,
-            "scripts": steps,
-            "keptFiles": work.kept.len(),
-            "installedBy": work.install.as_ref().map(|install| install.by.to_string()),
-            "registryCutoff": work.cutoff,
-            "version": work.version,
+            "scripts": scripts,
+            "keptFiles": from_upload!(subject, UploadValue::UnchangedFiles(names) => names.len()).unwrap_or(0),
+            "installedBy": installed_by,
+            "registryCutoff": execution.cutoff(),
+            "version": from_upload!(subject, UploadValue::Version(version) => version),
             "zlib": zlib.map(Zlib::name),
         }));
-        let mut tools = packing.clone();
-        tools.extend(bench.build.tools.iter().chain(&building).filter(|_| work.is_built()).cloned());
-        tools.extend(actions.iter().map(Located::tool).chain(go.iter().map(|go| go.tool().clone())));
-        tools.extend(cargo.iter().flat_map(WorkflowCargo::tools).cloned());
-        tools.sort();
-        tools.dedup();
-        Described {
-            words: if steps.is_empty() { format!("{packed_with}; packing only") } else { format!("{built_with}; {}", steps.join(", ")) },
-            parameters,
-            assists: assists.clone(),
-            settings: packing.iter().map(|tool| (Field::Tool(tool.name.clone()), tool.version.clone())).collect(),
-            tools,
-        }
+        let words =
+            if scripts.is_empty() { format!("{packed_with}; packing only") } else { format!("{built_with}; {}", scripts.join(", ")) };
+        let settings = packing.into_iter().map(|tool| (Field::Tool(tool.name), tool.version)).collect();
+        Described { settings, ..execution.describe(words, parameters) }
     }
 
-    async fn fetch(&self, release: &Release<Facts>, build_dir: &BuildDir, plan: &BuildPlan) -> Result<Inputs, BuildError> {
-        let plan = match plan {
-            BuildPlan::Package(plan) => plan,
-            BuildPlan::GitArchive(plan) => return plan.fetch(build_dir).await,
-        };
-        if let Some(head) = plan.head.as_ref().filter(|_| plan.work.is_built()) {
-            check_out(build_dir, head).await?;
-        }
-        for action in &plan.actions {
-            action.lay_out(build_dir).await?;
-        }
-        fetch::lay_out(build_dir, &plan.bench.build, &plan.work)?;
-        let mut of_compilers = Vec::new();
-        if let Some(go) = &plan.go {
-            of_compilers.push(go.fetch(&self.context, build_dir).await?);
-        }
-        if let Some(cargo) = &plan.cargo {
-            of_compilers.push(cargo.fetch(&self.context, build_dir, &plan.work.folder, release.registry.published_at).await?);
-        }
-        let mut inputs = match &plan.work.install {
-            Some(install) => Box::pin(self.install(release, build_dir, plan, install)).await?,
-            None => Inputs::default(),
-        };
-        for more in of_compilers {
-            inputs.files.extend(more.files);
-            inputs.violations.extend(more.violations);
-        }
-        Ok(inputs)
+    async fn fetch(&self, _: &Release<Facts>, build_dir: &BuildDir, plan: &BuildPlan) -> Result<Inputs, BuildError> {
+        self.executor.fetch(&plan.execution, build_dir).await
     }
 
-    async fn rebuild(&self, release: &Release<Facts>, build_dir: &BuildDir, plan: &BuildPlan) -> Result<Built, BuildError> {
-        match plan {
-            BuildPlan::Package(plan) => self.build(release, build_dir, plan).await,
-            BuildPlan::GitArchive(plan) => plan.rebuild(build_dir, &release.file, &self.context.cache).await,
-        }
+    async fn rebuild(&self, _: &Release<Facts>, build_dir: &BuildDir, plan: &BuildPlan) -> Result<Built, BuildError> {
+        let limit = if plan.effort == Effort::Full { FULL_BUILD_TIME_MAX } else { Duration::MAX };
+        let stopped =
+            |_| Failure::found(Phase::Build, format!("with all scripts, the build was stopped after {} seconds", limit.as_secs()));
+        tokio::time::timeout(limit, self.executor.finish(&plan.execution, build_dir)).await.map_err(stopped)?
     }
 }
 

@@ -1,14 +1,10 @@
 //! Rebuilds Python packages: wheels for every platform, source distributions, and compiled wheels in their build images.
 
 mod attempts;
-mod compressed;
-pub mod fetch;
 pub mod hints;
 mod image;
-mod interpreter;
 pub mod plan;
-pub mod proxy;
-pub mod rebuild;
+mod python_version;
 pub mod resolve;
 pub mod watch;
 
@@ -17,7 +13,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_inspect::git::repository::remote::Depth;
+use quorate_inspect::definition::Field;
 use quorate_inspect::registry::pypi::PypiIndex;
 use quorate_inspect::registry::pypi::manifest::Manifest;
 pub use quorate_inspect::registry::pypi::{Listing, index as registry, release};
@@ -35,28 +31,32 @@ use quorate_registries::{Download, RegistryError};
 use registry::Registry;
 use release::Facts;
 use serde_json::json;
-use tokio::sync::OnceCell;
 
 use crate::build_dir::{BuildDir, BuildError, Failure};
 use crate::ecosystem::Equipment;
 use crate::ecosystem::PackageEcosystem;
-use crate::ecosystem::{Context, Described, Ecosystem, Given, ListError, Listed, Tried, assist, object, tool};
-use crate::environment::{EnvironmentError, ImageRepository, Python};
+use crate::ecosystem::{Context, Described, Ecosystem, Given, ListError, Listed, Tried, assist, object};
+use crate::environment::ImageRepository;
+pub use crate::executor::proxies::python as proxy;
+use crate::executor::python::compressed;
+use crate::executor::subject::{OwnRegistry, Subject, UploadValue};
+use crate::executor::{Execution, Executor};
 use crate::fetch::Inputs;
 use crate::finding::Finding;
 use crate::rebuild::Built;
+use crate::recipe::{Git, Install, Output, Recipe, RegistryDate, WrittenRecipe};
 use crate::without;
 use crate::workflow;
 use hints::Hints;
-use interpreter::{Interpreter, Needs};
-use plan::{Attempt, Basis, BuildPlan, Generator, Toolchain};
-use proxy::{TimeMachine, Withheld};
+use plan::{Attempt, Basis, Generator, Route, Toolchain};
+use proxy::Withheld;
+use python_version::Needs;
 
 /// The `PyPI` ecosystem.
 #[derive(Debug)]
 pub struct Pypi {
     context: Context,
-    python: OnceCell<Python>,
+    pub(crate) executor: Executor,
     pub(crate) reader: PypiIndex,
     images: image::Images,
     /// The repositories from which build images may be pulled.
@@ -72,20 +72,23 @@ pub struct Source {
     compressed: Vec<PathBuf>,
 }
 
+/// A recipe that is ready to run, with the image in which it compiles a wheel.
+#[derive(Debug)]
+pub struct BuildPlan {
+    execution: Execution,
+    builder: Option<image::Builder>,
+}
+
 impl Pypi {
     /// Creates the ecosystem. Asks the registry and Python nothing yet.
     pub fn new(context: Context) -> Self {
         Self {
             reader: PypiIndex::new(Arc::new(context.services())),
+            executor: Executor::new(context.clone()),
             context,
-            python: OnceCell::new(),
             images: image::Images::default(),
             image_repositories: Vec::new(),
         }
-    }
-
-    async fn python(&self) -> Result<&Python, EnvironmentError> {
-        self.python.get_or_try_init(|| Python::detect(&self.context.python)).await
     }
 
     /// The registries of build requirements: the artifact's own first, then the default one.
@@ -126,21 +129,16 @@ impl Pypi {
         Some(last.plus(Duration::from_secs(1)))
     }
 
-    async fn interpreter(&self, release: &Release<Facts>, hints: &Hints, toolchain: Toolchain) -> Result<Interpreter, BuildError> {
-        let machine = self.python().await.map_err(|error| BuildError::Disk(std::io::Error::other(error)))?;
+    /// Returns the version of Python for an attempt, and whether the release workflow has chosen it.
+    async fn python(&self, release: &Release<Facts>, hints: &Hints, toolchain: Toolchain) -> Result<(String, bool), BuildError> {
+        let machine = &self.executor.tool_sources.machine_python().await?.version;
         let needs =
             Needs { requires: release.facts.metadata.requires_python.as_deref(), file: release.file.as_str(), hinted: hints.python };
-        let is_hinted = toolchain == Toolchain::OfWorkflowWithPython;
-        let minor = if is_hinted { hints.python } else { needs.instead_of(&machine.version) };
-        let mut chosen = Interpreter::get(&self.context, machine, minor).await?;
-        if chosen.digest.is_some() && minor == hints.python {
-            chosen.assist =
-                Some(assist("workflow-python", &chosen.python.version, "the release workflow of the commit sets up this Python"));
-        }
-        Ok(chosen)
+        let minor = if toolchain == Toolchain::OfWorkflowWithPython { hints.python } else { needs.instead_of(machine) };
+        Ok(minor.map_or_else(|| (machine.clone(), false), |minor| (format!("3.{minor}"), Some(minor) == hints.python)))
     }
 
-    async fn machine(&self, release: &Release<Facts>, cutoff: Option<Timestamp>) -> Result<TimeMachine, BuildError> {
+    async fn subject(&self, release: &Release<Facts>, candidate: &Candidate) -> Result<Subject, BuildError> {
         let lost = |error: &dyn std::fmt::Display| BuildError::Registry(error.to_string());
         let withheld = Withheld {
             project: release::project_of(&release.package).map_err(|error| lost(&error))?,
@@ -150,8 +148,69 @@ impl Pypi {
             others: release.way.without.clone(),
         };
         let registries = self.registries(&release.package).await.map_err(|error| lost(&error))?;
-        Ok(TimeMachine { registries, cutoff, withheld, http: self.context.http.clone(), cache: self.context.cache.clone() })
+        Ok(Subject::new(candidate, &release.file, Self::released_at(release), OwnRegistry::Pypi(registries, withheld)))
     }
+
+    /// Plans an attempt, lets a `written` recipe replace parts of it, and gets the tools.
+    async fn prepare(
+        &self,
+        release: &Release<Facts>,
+        candidate: &Candidate,
+        laid_out: &LaidOut<Source>,
+        attempt: Attempt,
+        written: Option<&WrittenRecipe>,
+    ) -> Result<BuildPlan, BuildError> {
+        let generator_until = if attempt.toolchain == Toolchain::AsOfGenerator { self.generator_until(release).await } else { None };
+        let Source { manifest, hints, compressed } = &laid_out.manifest;
+        let builder = Box::pin(self.builder(release, candidate)).await?;
+        let (python, is_of_workflow) = self.python(release, hints, attempt.toolchain).await?;
+        let head = candidate.head();
+        let basis = Basis {
+            facts: &release.facts.metadata,
+            target: release.facts.target,
+            file: release.file.as_str(),
+            package: release.package.name(),
+            version: release.package.version().unwrap_or_default(),
+            uploaded_at: Self::released_at(release),
+            settings: &release.settings,
+            generator_until,
+            source_kind: candidate.source.kind,
+            laid_out: &LaidOut { folder: laid_out.folder.clone(), manifest: manifest.clone(), time: laid_out.time },
+            python: &python,
+            head: head.as_ref(),
+        };
+        let mut plan = plan::plan(&basis, attempt).map_err(|error| Failure::found(Phase::Plan, error.to_string()))?;
+        let of_workflow = assist("workflow-python", &python, "the release workflow of the commit sets up this Python");
+        plan.assists.extend((is_of_workflow && builder.is_none()).then_some(of_workflow));
+        hints.apply(&mut plan, attempt.toolchain, &manifest.text);
+        if let Some(builder) = &builder {
+            builder.apply(&mut plan);
+        }
+        if !compressed.is_empty() {
+            let reason = "the published wheel has these data files of the source compressed, and the source's manifest packs such files";
+            plan.take(UploadValue::CompressedData(compressed.clone()).with([assist(
+                "compressed-data",
+                &format!("{} files", compressed.len()),
+                reason,
+            )]));
+        }
+        for taken in &mut plan.upload {
+            if let UploadValue::PythonNames(names) = &mut taken.value {
+                names.generator = unusable_generator(release);
+            }
+        }
+        let python_of_image = builder.as_ref().map(|builder| builder.python.clone());
+        let subject = Subject { python_of_image, ..self.subject(release, candidate).await? };
+        Ok(BuildPlan { execution: self.executor.prepare(plan.following(written)?, subject).await?, builder })
+    }
+}
+
+/// Returns the tool that the published file names, if the build was ordered to go without it. Only then is its name written in.
+fn unusable_generator(release: &Release<Facts>) -> Option<String> {
+    release.facts.metadata.generator.clone().filter(|text| {
+        let is_forbidden = |tool: Generator| without::named(&release.way.without, &tool.project, &tool.version).is_some();
+        release.way.newest_tools || Generator::parse(text).is_some_and(is_forbidden)
+    })
 }
 
 impl PackageEcosystem for Pypi {
@@ -239,8 +298,12 @@ impl Ecosystem for Pypi {
     }
 
     fn hinted_attempt(&self, tried: &[Tried<Attempt>], release: &Release<Facts>, source: &Source) -> Option<Attempt> {
-        let machine = self.python.get().and_then(|python| python.version.split('.').nth(1)?.parse().ok());
-        attempts::hinted_attempt(tried, release.facts.target, source, machine)
+        let machine = self.executor.tool_sources.known_python().and_then(|python| python.version.split('.').nth(1)?.parse().ok());
+        attempts::hinted_attempt(tried, release.facts.target, source, machine).filter(|_| !release.way.newest_tools)
+    }
+
+    fn reusable_attempts(&self) -> Vec<Attempt> {
+        [Route::Direct, Route::ThroughSourceDistribution].map(|route| Attempt { route, toolchain: Toolchain::AsPublished }).into()
     }
 
     async fn plan(
@@ -250,89 +313,70 @@ impl Ecosystem for Pypi {
         laid_out: &LaidOut<Source>,
         attempt: &Attempt,
     ) -> Result<BuildPlan, BuildError> {
-        let generator_until = match attempt.toolchain {
-            Toolchain::AsOfGenerator => self.generator_until(release).await,
-            _ => None,
-        };
-        let Source { manifest, hints, compressed } = &laid_out.manifest;
-        let builder = Box::pin(self.builder(release, candidate)).await?;
-        let interpreter = match &builder {
-            Some(builder) => Interpreter { python: builder.python.clone(), digest: None, assist: None },
-            None => self.interpreter(release, hints, attempt.toolchain).await?,
-        };
-        let head = candidate.head();
-        let basis = Basis {
-            facts: &release.facts.metadata,
-            target: release.facts.target,
-            file: release.file.as_str(),
-            package: release.package.name(),
-            version: release.package.version().unwrap_or_default(),
-            uploaded_at: Self::released_at(release),
-            settings: &release.settings,
-            generator_until,
-            source_kind: candidate.source.kind,
-            laid_out: &LaidOut { folder: laid_out.folder.clone(), manifest: manifest.clone(), time: laid_out.time },
-            python: &interpreter.python,
-            head: head.as_ref(),
-        };
-        let mut plan = plan::plan(&basis, *attempt).map_err(|error| Failure::found(Phase::Plan, error.to_string()))?;
-        plan.python_digest = interpreter.digest;
-        plan.assists.extend(interpreter.assist);
-        hints.apply(&mut plan, attempt.toolchain, &manifest.text);
-        if let Some(builder) = builder {
-            builder.apply(&mut plan);
-        }
-        if !compressed.is_empty() {
-            let reason = "the published wheel has these data files of the source compressed, and the source's manifest packs such files";
-            plan.assists.push(assist("compressed-data", &format!("{} files", compressed.len()), reason));
-            plan.compressed.clone_from(compressed);
-        }
-        // Only a tool that the build was not to use leaves its name to be written.
-        plan.names.generator = release.facts.metadata.generator.clone().filter(|text| {
-            let is_forbidden = |tool: Generator| without::named(&release.way.without, &tool.project, &tool.version).is_some();
-            release.way.newest_tools || Generator::parse(text).is_some_and(is_forbidden)
-        });
-        Ok(plan)
+        self.prepare(release, candidate, laid_out, *attempt, None).await
     }
 
-    fn describe(&self, plan: &BuildPlan) -> Described {
+    async fn plan_written(
+        &self,
+        release: &Release<Facts>,
+        candidate: &Candidate,
+        laid_out: &LaidOut<Source>,
+        written: &WrittenRecipe,
+    ) -> Result<BuildPlan, BuildError> {
+        let plain = Attempt { route: Route::Direct, toolchain: Toolchain::AsPublished };
+        let hinted = self.hinted_attempt(&[], release, &laid_out.manifest).filter(|_| !written.has_commands());
+        self.prepare(release, candidate, laid_out, hinted.unwrap_or(plain), Some(written)).await
+    }
+
+    fn describe(&self, BuildPlan { execution, builder }: &BuildPlan) -> Described {
+        let Recipe { source, install, build, output: Output::Python(step), .. } = &execution.recipe else { return Described::default() };
+        let mut variables = execution.variables();
+        let epoch = variables.remove("SOURCE_DATE_EPOCH").unwrap_or_default();
+        let requires: Vec<_> = step.requires.iter().chain(install.iter().flat_map(Install::of_pip)).map(String::as_str).collect();
         let mut parameters = object(json!({
-            "backend": plan.build.backend,
-            "requires": plan.build.requires,
-            "constraints": plan.constraints,
-            "route": plan.route.name(),
-            "sourceDateEpoch": plan.epoch,
-            "checkout": plan.head.as_ref().map(|head| json!({ "tag": head.tag, "history": head.depth == Depth::History })),
-            "registryCutoff": plan.cutoff,
-            "settings": plan.settings,
-            "variables": plan.variables,
+            "backend": step.backend,
+            "requires": requires,
+            "constraints": step.constraints,
+            "route": step.route.name(),
+            "sourceDateEpoch": epoch.parse::<i64>().ok(),
+            "checkout": execution.subject.candidate.head().map(|head| json!({ "tag": head.tag, "history": source.git == Git::History })),
+            "registryCutoff": execution.cutoff(),
+            "settings": step.settings,
+            "variables": variables,
         }));
-        if !plan.scripts.is_empty() {
-            let scripts = plan.scripts.iter().map(|script| json!({ "folder": script.folder.to_string_lossy(), "run": script.text }));
+        if !build.is_empty() {
+            let scripts = build.iter().map(|script| json!({ "folder": script.directory.to_string_lossy(), "run": script.run }));
             parameters.insert("commands".to_owned(), scripts.collect());
         }
-        let mut tools = vec![tool("python", &plan.python.version, plan.python_digest), tool("pip", &plan.python.pip, None)];
-        tools.extend(plan.builder.iter().flat_map(image::Builder::tools));
-        Described { words: plan.build.requires.join(", "), parameters, assists: plan.assists.clone(), settings: plan.inferred(), tools }
+        let mut described = execution.describe(requires.join(", "), parameters);
+        described.tools.extend(builder.iter().flat_map(image::Builder::tools));
+        let pins = step.constraints.iter().filter_map(|text| text.split_once("=="));
+        described.settings.extend(pins.map(|(name, version)| (Field::Tool(name.trim().to_owned()), version.trim().to_owned())));
+        described.settings.extend(variables.into_iter().map(|(name, value)| (Field::Variable(name), value)).chain([(Field::Epoch, epoch)]));
+        described
     }
 
     fn recipe(&self, plan: &BuildPlan) -> Option<String> {
-        Some(format!("{:?}", BuildPlan { constraints: Vec::new(), cutoff: None, assists: Vec::new(), ..plan.clone() }))
+        // Constraints and dates only choose the files that are fetched.
+        let mut recipe = Recipe { registry_as_of: RegistryDate::Release, ..plan.execution.recipe.clone() };
+        if let Output::Python(step) = &mut recipe.output {
+            step.constraints.clear();
+        }
+        Some(recipe.to_toml())
     }
 
-    async fn fetch(&self, release: &Release<Facts>, build_dir: &BuildDir, plan: &BuildPlan) -> Result<Inputs, BuildError> {
+    async fn fetch(&self, _: &Release<Facts>, build_dir: &BuildDir, plan: &BuildPlan) -> Result<Inputs, BuildError> {
         let surroundings = plan.builder.as_ref().map(|builder| builder.enter(build_dir));
-        let inputs = fetch::fetch(build_dir, plan, self.machine(release, plan.cutoff).await?).await?;
-        Ok(Inputs { surroundings, ..inputs })
+        Ok(Inputs { surroundings, ..self.executor.fetch(&plan.execution, build_dir).await? })
     }
 
     async fn rebuild(&self, release: &Release<Facts>, build_dir: &BuildDir, plan: &BuildPlan) -> Result<Built, BuildError> {
-        let built = rebuild::rebuild(build_dir, plan, &self.context.cache).await?;
+        let built = self.executor.finish(&plan.execution, build_dir).await?;
         if let Some(summary) = wrong_file(&built.name, &release.file) {
             return Err(Failure { violations: built.violations, ..Failure::found(Phase::Build, summary) }.into());
         }
         let Some(builder) = &plan.builder else { return Ok(built) };
-        let wanted = image::Wanted { name: &release.file, path: release.path.clone(), plan };
+        let wanted = image::Wanted { name: &release.file, path: release.path.clone(), variables: plan.execution.variables() };
         builder.finish(built, wanted, build_dir, &self.context.cache).await
     }
 }

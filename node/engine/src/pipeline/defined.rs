@@ -1,24 +1,84 @@
-//! Rebuilds with a reviewed definition. Infers the settings first, so that the result can say what the definition changed, and
-//! whether the node still infers the same as at the review.
+//! Plans a build without making it: to print its recipe, and to apply a reviewed definition.
+//!
+//! The settings are inferred first, so that a result can say what a definition has changed, and whether it still fits.
 
 use std::mem;
+use std::sync::Arc;
 
+use futures::future::BoxFuture;
 use quorate_inspect::definition::{Definition, Drift, Field, Override, Settings};
 use quorate_inspect::release::Release;
-use quorate_proto::result::Assist;
+use quorate_inspect::source::{Candidate, LaidOut, ResolveError};
+use quorate_proto::PackageType;
+use quorate_proto::result::{Assist, Outcome, Phase};
 
+use super::fallback::lay_out;
+use super::recipes::{DEFINITION, Supplied, committed, printed, takes_no_recipe};
 use super::record::Record;
 use super::route::Routed;
 use super::{Engine, Found, Job, RebuildError, now};
-use crate::ecosystem::Ecosystem;
+use crate::build_dir::{BuildError, Failure};
+use crate::ecosystem::{Described, Ecosystem, Tried};
 
-/// The name of an assist that reports an override.
-const DEFINITION: &str = "definition";
 /// The name of an assist that reports an override which no longer fits.
 const DRIFT: &str = "definition-drift";
 
 impl Engine {
-    pub(super) async fn infer_as<E: Routed>(&self, ecosystem: &E, job: &Job) -> Result<Settings, RebuildError> {
+    /// Infers the source and settings of a build, in the fields of a definition. Builds nothing.
+    pub fn infer<'a>(&'a self, job: &'a Job) -> BoxFuture<'a, Result<Settings, RebuildError>> {
+        Box::pin(async move {
+            let job = &job.without_secret().with_chosen_file()?;
+            let infer = async {
+                match job.package.kind() {
+                    Some(PackageType::Cargo) => Box::pin(self.infer_as(&self.cargo, job)).await,
+                    Some(PackageType::Deb) => Box::pin(self.infer_as(&self.deb, job)).await,
+                    Some(PackageType::Golang) => Box::pin(self.infer_as(&self.golang, job)).await,
+                    Some(PackageType::Maven) => Box::pin(self.infer_as(&self.maven, job)).await,
+                    Some(PackageType::Npm) => Box::pin(self.infer_as(&self.npm, job)).await,
+                    Some(PackageType::Pypi) => Box::pin(self.infer_as(&self.pypi, job)).await,
+                    None => Err(RebuildError::Ecosystem(Box::new(job.package.clone()))),
+                }
+            };
+            self.inspector.scope(&job.package).run(infer).await
+        })
+    }
+
+    /// Prints the recipe of the first attempt for a package. Builds nothing.
+    pub fn recipe<'a>(&'a self, job: &'a Job) -> BoxFuture<'a, Result<String, RebuildError>> {
+        Box::pin(async move {
+            let job = &job.without_secret().with_chosen_file()?;
+            let plan = async {
+                match job.package.kind() {
+                    Some(PackageType::Cargo) => Box::pin(self.recipe_as(&self.cargo, job)).await,
+                    Some(PackageType::Maven) => Box::pin(self.recipe_as(&self.maven, job)).await,
+                    Some(PackageType::Npm) => Box::pin(self.recipe_as(&self.npm, job)).await,
+                    Some(PackageType::Pypi) => Box::pin(self.recipe_as(&self.pypi, job)).await,
+                    Some(PackageType::Deb | PackageType::Golang) | None => Err(takes_no_recipe(&job.package)),
+                }
+            };
+            self.inspector.scope(&job.package).run(plan).await
+        })
+    }
+
+    async fn recipe_as<E: Routed>(&self, ecosystem: &E, job: &Job) -> Result<String, RebuildError> {
+        let lacking = |reason: &str| RebuildError::Lacking(format!("{} has no recipe: {reason}", job.package));
+        let record = Record::begin(now(), E::BUILD_TYPE, self.host().await?);
+        let Found::Release(release, None) = self.look_up(ecosystem, job, &record).await? else {
+            return Err(lacking("this machine does not rebuild its file"));
+        };
+        let candidate = first_candidate(ecosystem, &release).await.map_err(|error| lacking(&error.to_string()))?;
+        let supplied = match (self.recipes.find(&release.package), committed(&candidate, &release.package).await?) {
+            (Some(own), _) => Some(Arc::clone(own)),
+            (None, Some((_, Ok(supplied)))) => Some(Arc::new(supplied)),
+            (None, Some((file, Err(reason)))) => return Err(lacking(&format!("{}: {reason}", file.path.display()))),
+            (None, None) => None,
+        };
+        let (_, described) = self.first_plan(ecosystem, &release, &candidate, supplied.as_deref()).await?;
+        let described = described.map_err(|reason| lacking(&reason))?;
+        described.parameters.get("recipe").and_then(printed).ok_or_else(|| takes_no_recipe(&job.package))
+    }
+
+    async fn infer_as<E: Routed>(&self, ecosystem: &E, job: &Job) -> Result<Settings, RebuildError> {
         let record = Record::begin(now(), E::BUILD_TYPE, self.host().await?);
         match self.look_up(ecosystem, job, &record).await? {
             Found::Release(release, None) => self.inferred(ecosystem, &release).await,
@@ -49,24 +109,67 @@ impl Engine {
 
     /// Makes the first plan that the node would build, and returns it in the fields of a definition.
     async fn inferred<E: Ecosystem>(&self, ecosystem: &E, release: &Release<E::Facts>) -> Result<Settings, RebuildError> {
-        let mut settings = Settings::new();
-        for tier in E::FALLBACK_ORDER {
-            let candidates = ecosystem.candidates(*tier, release).await.unwrap_or_default();
-            let Some(candidate) = candidates.first() else { continue };
-            let source = &candidate.source;
-            let known = [(Field::Repository, Some(source.uri.clone())), (Field::Commit, source.commit.clone())];
-            settings.extend(known.into_iter().filter_map(|(field, value)| Some((field, value?))));
-            let build_dir = self.build_dir()?;
-            let Ok(laid_out) = super::fallback::lay_out(candidate, ecosystem, release, &build_dir).await else { break };
-            settings.insert(Field::Directory, laid_out.folder.to_string_lossy().into_owned());
-            let Some(attempt) = ecosystem.next_attempt(&[], release, candidate) else { break };
-            if let Ok(plan) = ecosystem.plan(release, candidate, &laid_out, &attempt).await {
-                settings.extend(ecosystem.describe(&plan).settings);
-            }
-            break;
-        }
-        Ok(settings)
+        let Ok(candidate) = first_candidate(ecosystem, release).await else { return Ok(Settings::new()) };
+        let (folder, described) = self.first_plan(ecosystem, release, &candidate, None).await?;
+        let source = candidate.source;
+        let known = [(Field::Repository, Some(source.uri)), (Field::Commit, source.commit), (Field::Directory, folder)];
+        let known = known.into_iter().filter_map(|(field, value)| Some((field, value?)));
+        Ok(known.chain(described.unwrap_or_default().settings).collect())
     }
+
+    /// Returns the package's directory in a source, and its first plan or the reason why it has none.
+    async fn first_plan<E: Ecosystem>(
+        &self,
+        ecosystem: &E,
+        release: &Release<E::Facts>,
+        candidate: &Candidate,
+        supplied: Option<&Supplied>,
+    ) -> Result<(Option<String>, Result<Described, String>), RebuildError> {
+        let build_dir = self.build_dir()?;
+        let laid_out = match lay_out(candidate, ecosystem, release, &build_dir).await {
+            Ok(laid_out) => laid_out,
+            Err(error) => return Ok((None, Err(error.to_string()))),
+        };
+        let folder = Some(laid_out.folder.to_string_lossy().into_owned());
+        let plan = match supplied {
+            Some(supplied) => ecosystem.plan_written(release, candidate, &laid_out, &supplied.recipe).await,
+            None => inferred_plan(ecosystem, release, candidate, &laid_out).await,
+        };
+        Ok((folder, plan.map(|plan| ecosystem.describe(&plan)).map_err(|error| error.to_string())))
+    }
+}
+
+/// Plans the first attempt that has a plan. A rebuild goes on in the same way if a workflow needs an action that cannot be had.
+async fn inferred_plan<E: Ecosystem>(
+    ecosystem: &E,
+    release: &Release<E::Facts>,
+    candidate: &Candidate,
+    laid_out: &LaidOut<E::Manifest>,
+) -> Result<E::Plan, BuildError> {
+    let (mut tried, mut last) = (Vec::new(), Failure::found(Phase::Plan, "the source cannot be built"));
+    while let Some(attempt) =
+        ecosystem.hinted_attempt(&tried, release, &laid_out.manifest).or_else(|| ecosystem.next_attempt(&tried, release, candidate))
+    {
+        last = match ecosystem.plan(release, candidate, laid_out, &attempt).await {
+            Err(BuildError::Failed(failure)) => failure,
+            planned => return planned,
+        };
+        let outcome = Outcome::BuildFailed { phase: last.phase, summary: last.summary.clone() };
+        tried.push(Tried { attempt, outcome, cause: Some(last.cause), is_toolless: true });
+    }
+    Err(last.into())
+}
+
+/// Finds the best source of a release. The error is that of the most trustworthy tier.
+async fn first_candidate<E: Ecosystem>(ecosystem: &E, release: &Release<E::Facts>) -> Result<Candidate, ResolveError> {
+    let mut first_error = None;
+    for tier in E::FALLBACK_ORDER {
+        match ecosystem.candidates(*tier, release).await.map(|all| all.into_iter().next()) {
+            Ok(Some(candidate)) => return Ok(candidate),
+            found => first_error = first_error.or(found.err()),
+        }
+    }
+    Err(first_error.unwrap_or_else(|| ResolveError::None("no source was found".to_owned())))
 }
 
 fn override_assist(change: &Override, definition: &Definition) -> Assist {

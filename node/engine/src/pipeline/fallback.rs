@@ -10,25 +10,24 @@ mod futile;
 
 use std::fmt::Display;
 use std::io;
-use std::path::Path;
+use std::sync::Arc;
 
 use quorate_inspect::rebuilt;
 use quorate_inspect::release::Release;
 use quorate_inspect::source::{Candidate, LaidOut, ResolveError, SourceTier};
 use quorate_inspect::tarball::is_ours;
-use quorate_proto::Digest;
-use quorate_proto::build_witness::Intermediates;
-use quorate_proto::comparison::Anomaly;
 use quorate_proto::result::{Assist, NotAttemptedReason, Outcome, Phase, Source, SourceKind};
 use serde_json::{Value, json};
 
 use super::form::Form;
 use super::intermediates::before;
+use super::recipes::Supplied;
 use super::record::Record;
+use super::stored::MatchingAttempt;
+use super::trial::Trial;
 use super::{Engine, Progress, RebuildError, Step, large_files, now, rank};
-use crate::build_dir::{BuildDir, BuildError, Cause, Failure, git_trace, is_look_up};
-use crate::ecosystem::{Described, Ecosystem, Given, NO_HISTORY, Tried, assist};
-use crate::fetch::Inputs;
+use crate::build_dir::{BuildDir, BuildError, Failure, git_trace};
+use crate::ecosystem::{Ecosystem, Given, NO_HISTORY, Tried, assist};
 use crate::finding::Finding;
 use crate::intermediates::Before;
 use crate::proxy::describe;
@@ -37,31 +36,6 @@ use futile::Futile;
 
 /// Most candidates of one tier that are built.
 const CANDIDATES_MAX: usize = 3;
-/// Longest text about a failed attempt.
-const FAILURE_CHARS_MAX: usize = 300;
-/// The name of an assist that reports parts which a source references but does not contain.
-const INCOMPLETE_SOURCE: &str = "incomplete-source";
-
-/// One attempt to build a candidate, with its outcome.
-#[derive(Clone, Debug)]
-pub(super) struct Trial {
-    pub(super) source: Source,
-    pub(super) fetched_from: Option<String>,
-    pub(super) described: Described,
-    pub(super) inputs: Inputs,
-    pub(super) built: Option<Built>,
-    pub(super) outcome: Outcome,
-    /// The cause that ended the build, if it gave no file.
-    pub(super) cause: Option<Cause>,
-    pub(super) anomalies: Vec<Anomaly>,
-    pub(super) report: Option<Vec<u8>>,
-    pub(super) assists: Vec<Assist>,
-    pub(super) violations: Vec<String>,
-    /// Intermediate files of the build, which nobody publishes.
-    pub(super) intermediates: Option<Intermediates>,
-    /// Stands for all that the build depends on besides its source, if the ecosystem can tell.
-    pub(super) recipe: Option<Digest>,
-}
 
 /// One attempt with its source laid out.
 pub(super) struct Setup<'a, E: Ecosystem> {
@@ -83,6 +57,8 @@ enum Made<'a> {
 struct Search<A> {
     /// The only attempt to make, if the search repeats an earlier one.
     only: Option<A>,
+    /// Whether a written recipe takes the place of the attempts.
+    is_written: bool,
     /// How the best one was built.
     approach: Option<Approach<A>>,
     /// The form in which the files of sources are built.
@@ -119,6 +95,8 @@ pub(super) struct Searched<A> {
 pub(super) struct Target<'a, E: Ecosystem> {
     pub(super) ecosystem: &'a E,
     pub(super) release: &'a Release<E::Facts>,
+    /// The written recipe, which takes the place of all attempts.
+    pub(super) recipe: Option<&'a Arc<Supplied>>,
     /// Why the file is not built, if it is not.
     pub(super) refusal: Option<NotAttemptedReason>,
     /// Why the caller wants no build now. It also holds for Go programs, which compile for every platform.
@@ -146,7 +124,7 @@ impl Engine {
         // Other sources than repositories have no commits.
         let tiers = E::FALLBACK_ORDER.iter().filter(|tier| release.way.commit.is_none() || **tier == SourceTier::Git);
         for (place, tier) in tiers.enumerate() {
-            let is_allowed = |kind| place == 0 || fallbacks.contains(&kind);
+            let is_allowed = |kind| place == 0 || (target.recipe.is_none() && fallbacks.contains(&kind));
             if !is_allowed(if *tier == SourceTier::Index { SourceKind::SourceDistribution } else { SourceKind::SourceArchive }) {
                 continue;
             }
@@ -203,54 +181,99 @@ impl Engine {
         search: &mut Search<E::Attempt>,
     ) -> Result<(), RebuildError> {
         let Target { ecosystem, release, .. } = *target;
-        let mut tried: Vec<Tried<E::Attempt>> = Vec::new();
-        let (mut earlier, mut manifest) = (Vec::new(), None);
-        while !search.is_identical() {
-            let hinted = manifest.as_ref().and_then(|manifest| ecosystem.hinted_attempt(&tried, release, manifest));
-            let next = match &search.only {
-                Some(only) => tried.is_empty().then(|| only.clone()),
-                None => hinted.or_else(|| ecosystem.next_attempt(&tried, release, candidate)),
-            };
-            let Some(attempt) = next else { break };
+        search.is_written = target.recipe.is_some();
+        let Some(first) = self.fresh_source(candidate, target, record, search).await? else { return Ok(()) };
+        let usual = ecosystem.hinted_attempt(&[], release, &first.1.manifest).or_else(|| ecosystem.next_attempt(&[], release, candidate));
+        let is_single = search.only.is_some() || search.is_written;
+        let matching = (!is_single && release.way.is_usual()).then(|| MatchingAttempt::of(self.cache(), &release.package));
+        let remembered = matching.as_ref().and_then(|matching| matching.among(ecosystem.reusable_attempts()));
+        let mut next = search.only.clone().or(remembered).or(usual.clone());
+        let (mut tried, mut earlier, mut unused, mut manifest) = (Vec::<Tried<E::Attempt>>::new(), Vec::new(), Some(first), None);
+        while let Some(attempt) = next.take().filter(|_| !search.is_identical()) {
             if let Some(foreseen) = search.futile.foresee(&tried, &attempt) {
                 tried.push(foreseen);
-                continue;
-            }
-            let build_dir = self.build_dir()?;
-            let laid_out = lay_out(candidate, ecosystem, release, &build_dir).await;
-            record.lap("resolve");
-            let laid_out = match laid_out {
-                Ok(laid_out) => laid_out,
-                Err(error) => {
-                    search.miss(&candidate.source.uri, error);
-                    return Ok(());
+            } else {
+                let fresh = if unused.is_some() { unused.take() } else { self.fresh_source(candidate, target, record, search).await? };
+                let Some((build_dir, laid_out)) = fresh else { return Ok(()) };
+                let setup = Setup { candidate, laid_out: &laid_out, attempt: &attempt, build_dir: &build_dir, earlier: &earlier };
+                let trial = self.add_trial(&setup, target, record, search).await?;
+                // Removing a large tree takes long, and must not hold up other jobs.
+                let _ = tokio::task::spawn_blocking(move || drop(build_dir)).await;
+                // One look is enough for each source.
+                let is_first = tried.iter().all(|tried| tried.outcome.rebuilt().is_none());
+                if search.form == Form::OfSource && is_first && self.is_of_windows(&trial.outcome, candidate, target).await? {
+                    (search.form, earlier, next) = (Form::AsPublished, Vec::new(), Some(attempt));
+                    continue;
                 }
-            };
-            let assists = self.take_form(search.form, &build_dir, release).await?;
-            let setup = Setup { candidate, laid_out: &laid_out, attempt: &attempt, build_dir: &build_dir, earlier: &earlier };
-            let mut trial = self.trial(&setup, target, record).await?;
-            // Removing a large tree takes long, and must not hold up other jobs.
-            let _ = tokio::task::spawn_blocking(move || drop(build_dir)).await;
-            if trial.repeated(&earlier).is_none() {
-                trial.assists.extend(assists);
-                search.add(&attempt, trial.clone());
                 earlier.extend(trial.recipe.map(|_| trial.clone()));
+                tried.push(Tried { attempt, outcome: trial.outcome, cause: trial.cause, is_toolless: trial.inputs.files.is_empty() });
+                manifest = Some(laid_out.manifest);
             }
-            // One look is enough for each source.
-            let is_first = tried.iter().all(|tried| tried.outcome.rebuilt().is_none());
-            if search.form == Form::OfSource && is_first && self.is_of_windows(&trial.outcome, candidate, target).await? {
-                search.form = Form::AsPublished;
-                (earlier, manifest) = (Vec::new(), None);
-                continue;
+            if !is_single {
+                let is_untried = |attempt: &E::Attempt| tried.iter().all(|one| one.attempt.to_string() != attempt.to_string());
+                let hinted = manifest.as_ref().and_then(|manifest| ecosystem.hinted_attempt(&tried, release, manifest));
+                let skipped = usual.clone().filter(|usual| !search.is_enough() && is_untried(usual));
+                next = skipped.or(hinted).or_else(|| ecosystem.next_attempt(&tried, release, candidate));
             }
-            tried.push(Tried { attempt, outcome: trial.outcome, cause: trial.cause, is_toolless: trial.inputs.files.is_empty() });
-            manifest = Some(laid_out.manifest);
+        }
+        if let Some((matching, matched)) = matching.zip(tried.iter().find(|one| one.outcome.reproduces())) {
+            matching.set(Some(&matched.attempt).filter(|attempt| usual.is_none_or(|usual| usual.to_string() != attempt.to_string())));
         }
         search.futile.note(&tried);
         if let Some(closest) = search.best.as_mut().filter(|best| best.differs_with(&candidate.source)) {
             closest.assists.extend(ecosystem.left_open(&tried));
         }
         Ok(())
+    }
+
+    /// Whether a build differs, and files of its source were published in their other form.
+    async fn is_of_windows<E: Ecosystem>(
+        &self,
+        outcome: &Outcome,
+        candidate: &Candidate,
+        target: &Target<'_, E>,
+    ) -> Result<bool, RebuildError> {
+        if !matches!(outcome, Outcome::Different { .. }) {
+            return Ok(false);
+        }
+        // The build has changed its own tree, so this needs a new one.
+        let build_dir = self.build_dir()?;
+        match lay_out(candidate, target.ecosystem, target.release, &build_dir).await {
+            Ok(_) => Ok(!self.take_form(Form::AsPublished, &build_dir, target.release).await?.is_empty()),
+            Err(_) => Ok(false),
+        }
+    }
+
+    /// Lays out a candidate in a new build directory. Returns `None` if it is no source of the release.
+    async fn fresh_source<E: Ecosystem>(
+        &self,
+        candidate: &Candidate,
+        target: &Target<'_, E>,
+        record: &mut Record,
+        search: &mut Search<E::Attempt>,
+    ) -> Result<Option<(BuildDir, LaidOut<E::Manifest>)>, RebuildError> {
+        let build_dir = self.build_dir()?;
+        let laid_out = lay_out(candidate, target.ecosystem, target.release, &build_dir).await;
+        record.lap("resolve");
+        Ok(laid_out.map_err(|error| search.miss(&candidate.source.uri, error)).ok().map(|laid_out| (build_dir, laid_out)))
+    }
+
+    /// Makes one attempt of a search.
+    async fn add_trial<E: Ecosystem>(
+        &self,
+        setup: &Setup<'_, E>,
+        target: &Target<'_, E>,
+        record: &mut Record,
+        search: &mut Search<E::Attempt>,
+    ) -> Result<Trial, RebuildError> {
+        let of_form = self.take_form(search.form, setup.build_dir, target.release).await?;
+        let mut trial = self.trial(setup, target, record).await?;
+        if trial.repeated(setup.earlier).is_none() {
+            trial.assists.extend(of_form);
+            search.add(setup.attempt, trial.clone());
+            search.attempts.last().into_iter().for_each(|attempt| target.progress.attempted(attempt));
+        }
+        Ok(trial)
     }
 
     pub(super) fn build_dir(&self) -> Result<BuildDir, RebuildError> {
@@ -290,7 +313,11 @@ impl Engine {
     ) -> Result<Made<'s>, BuildError> {
         let Target { ecosystem, release, progress, .. } = target;
         let Setup { candidate, laid_out, attempt, build_dir, earlier } = *setup;
-        let plan = ecosystem.plan(release, candidate, laid_out, attempt).await;
+        trial.assists.extend(target.recipe.map(|supplied| supplied.assist.clone()));
+        let plan = match target.recipe {
+            Some(supplied) => ecosystem.plan_written(release, candidate, laid_out, &supplied.recipe).await,
+            None => ecosystem.plan(release, candidate, laid_out, attempt).await,
+        };
         record.lap("plan");
         let plan = plan?;
         trial.described = ecosystem.describe(&plan);
@@ -367,117 +394,11 @@ impl<E: Ecosystem> Setup<'_, E> {
     }
 }
 
-impl Trial {
-    /// Begins an attempt with the package in the candidate's own folder.
-    pub(super) fn of(candidate: &Candidate) -> Self {
-        Self::in_folder(candidate, candidate.directory.as_deref().unwrap_or(Path::new("")))
-    }
-
-    /// Begins an attempt with the package in `folder` of the candidate.
-    pub(super) fn in_folder(candidate: &Candidate, folder: &Path) -> Self {
-        let reason = "the commit references it but does not contain it, so the build ran without it";
-        let lacks = candidate.lacks.iter().map(|lack| assist(INCOMPLETE_SOURCE, &lack.to_string(), reason));
-        let directory = Some(folder.to_string_lossy().into_owned()).filter(|folder| !folder.is_empty());
-        Self {
-            source: Source { directory, ..candidate.source.clone() },
-            fetched_from: candidate.fetched_from.clone(),
-            described: Described::default(),
-            inputs: Inputs::default(),
-            built: None,
-            outcome: Outcome::SourceUnavailable { summary: String::new() },
-            cause: None,
-            anomalies: Vec::new(),
-            report: None,
-            assists: lacks.collect(),
-            violations: Vec::new(),
-            intermediates: None,
-            recipe: None,
-        }
-    }
-
-    /// The digest of an ecosystem's recipe together with the outcome of the fetch.
-    fn with_inputs(&self, recipe: &str) -> Digest {
-        let files: Vec<_> = self.inputs.files.iter().map(|(name, file)| (name, file.digest)).collect();
-        Digest::of(format!("{:?}", (recipe, files, &self.violations)).as_bytes())
-    }
-
-    /// The earlier attempt with the same recipe.
-    fn repeated<'a>(&self, earlier: &'a [Self]) -> Option<&'a Self> {
-        earlier.iter().find(|one| self.recipe.is_some() && one.recipe == self.recipe)
-    }
-
-    pub(super) fn take(&mut self, inputs: Inputs) {
-        self.violations.extend(inputs.violations.iter().cloned());
-        if !inputs.unfiltered.is_empty() {
-            let reason = "no moment of upload is known or kept to, so newer build tools could not be left out".to_owned();
-            self.assists.push(Assist { name: "unfiltered-registry".to_owned(), value: inputs.unfiltered.join(" "), reason });
-        }
-        self.inputs = inputs;
-    }
-
-    /// Records a failure. If the build tried to leave the sandbox, it is reported as a violation and not as a failed build.
-    pub(super) fn failed(mut self, failure: Failure) -> Self {
-        self.violations.extend(failure.violations);
-        self.cause = Some(failure.cause);
-        let lacks = self.assists.iter().filter(|assist| assist.name == INCOMPLETE_SOURCE);
-        let lacks: String = lacks.flat_map(|lack| ["\n", lack.value.as_str()]).collect();
-        let (phase, summary) = (failure.phase, failure.summary + &lacks);
-        self.outcome = if self.violations.is_empty() {
-            Outcome::BuildFailed { phase, summary }
-        } else if self.violations.iter().all(|violation| is_look_up(violation)) {
-            Outcome::BuildFailed { phase, summary: format!("the build looked for a server, and builds have no network\n{summary}") }
-        } else {
-            Outcome::SandboxViolation { phase, summary: format!("{}\n{summary}", self.violations.join("; ")) }
-        };
-        self
-    }
-
-    pub(super) fn compared(mut self, built: Built, compared: rebuilt::Comparison) -> Self {
-        self.violations.extend(built.violations.iter().cloned());
-        self.assists.extend(built.assists.iter().cloned());
-        let is_built = compared.outcome.rebuilt().is_some();
-        self.built = Some(built).filter(|_| is_built);
-        self.intermediates = self.intermediates.take().filter(|_| is_built);
-        self.outcome = compared.outcome;
-        self.anomalies = compared.anomalies;
-        self.report = compared.report;
-        self
-    }
-
-    /// The phase and the reason of a failure, in a few words.
-    fn failure(&self) -> Option<String> {
-        let (Outcome::BuildFailed { phase, summary } | Outcome::SandboxViolation { phase, summary }) = &self.outcome else { return None };
-        Some(format!("{phase}: {summary}").chars().take(FAILURE_CHARS_MAX).collect())
-    }
-
-    /// Whether this attempt reached a later phase with the same source, or a file with fewer differences. It tells more.
-    fn got_further(&self, other: &Self) -> bool {
-        self.source == other.source
-            && match (&self.outcome, &other.outcome) {
-                (Outcome::BuildFailed { phase, .. }, Outcome::BuildFailed { phase: reached, .. })
-                | (Outcome::SandboxViolation { phase, .. }, Outcome::SandboxViolation { phase: reached, .. }) => phase > reached,
-                (Outcome::Different { differences, .. }, Outcome::Different { differences: others, .. }) => {
-                    differences.count < others.count
-                }
-                _ => false,
-            }
-    }
-
-    /// Whether it has built this source, in whichever folder, to another file than the published one.
-    fn differs_with(&self, source: &Source) -> bool {
-        matches!(self.outcome, Outcome::Different { .. }) && (&self.source.uri, &self.source.commit) == (&source.uri, &source.commit)
-    }
-
-    fn description(&self) -> String {
-        let commit = self.source.commit.as_deref().map(|commit| format!(" at {commit}")).unwrap_or_default();
-        format!("{}{commit}", self.source.uri)
-    }
-}
-
 impl<A: Clone + Display> Search<A> {
     fn new(form: Form, only: Option<A>) -> Self {
         Self {
             only,
+            is_written: false,
             approach: None,
             form,
             best: None,
@@ -508,7 +429,7 @@ impl<A: Clone + Display> Search<A> {
     fn add(&mut self, attempt: &A, mut trial: Trial) {
         self.attempts.push(json!({
             "source": trial.description(),
-            "attempt": self.form.words(attempt),
+            "attempt": if self.is_written { self.form.words(&"recipe=written") } else { self.form.words(attempt) },
             "result": trial.outcome.class(),
             "level": trial.outcome.level(),
             "rebuilt": trial.outcome.rebuilt().map(|rebuilt| rebuilt.digest),
@@ -569,6 +490,9 @@ impl<A: Clone + Display> Search<A> {
             // A built file names its attempt by its digest.
             if best.built.is_none() {
                 self.attempts[self.closest]["isClosest"] = json!(true);
+                if let Some(recipe) = best.described.parameters.remove("recipe") {
+                    self.attempts[self.closest]["recipe"] = recipe;
+                }
             }
             best.violations = self.violations;
             return record.finding_of(release, best, &self.attempts, now());
@@ -585,6 +509,7 @@ mod tests {
     use std::path::PathBuf;
 
     use super::*;
+    use quorate_proto::Digest;
     use quorate_proto::comparison::{Difference, DifferenceClass, Executable};
     use quorate_proto::result::{DifferenceList, Phase, RebuiltFile};
 

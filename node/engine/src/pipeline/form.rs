@@ -7,15 +7,13 @@
 use std::fmt::Display;
 
 use quorate_inspect::release::Release;
-use quorate_inspect::source::Candidate;
 use quorate_normalize::{Limits, normal_form};
 use quorate_proto::Digest;
-use quorate_proto::result::{Assist, Outcome};
+use quorate_proto::result::Assist;
 
-use super::fallback::{Target, lay_out};
 use super::{Engine, RebuildError};
 use crate::build_dir::BuildDir;
-use crate::ecosystem::{Ecosystem, assist};
+use crate::ecosystem::assist;
 use crate::line_endings::{self, Published, Rewritten};
 
 /// Most files that an assist names.
@@ -51,24 +49,6 @@ impl Engine {
         let follow = move || line_endings::follow(&tree, &published(&std::fs::read(path)?, name.as_str()));
         let rewritten = tokio::task::spawn_blocking(follow).await.map_err(std::io::Error::other).and_then(|done| done);
         Ok(assists(&rewritten.map_err(RebuildError::disk("giving source files their published line endings"))?))
-    }
-
-    /// Whether a build differs, and files of its source were published in their other form.
-    pub(super) async fn is_of_windows<E: Ecosystem>(
-        &self,
-        outcome: &Outcome,
-        candidate: &Candidate,
-        target: &Target<'_, E>,
-    ) -> Result<bool, RebuildError> {
-        if !matches!(outcome, Outcome::Different { .. }) {
-            return Ok(false);
-        }
-        // The build has changed its own tree, so this needs a new one.
-        let build_dir = self.build_dir()?;
-        match lay_out(candidate, target.ecosystem, target.release, &build_dir).await {
-            Ok(_) => Ok(!self.take_form(Form::AsPublished, &build_dir, target.release).await?.is_empty()),
-            Err(_) => Ok(false),
-        }
     }
 }
 

@@ -14,7 +14,7 @@ use quorate_inspect::release::Release;
 use quorate_proto::Digest;
 
 use super::Engine;
-use crate::build_dir::shelf::locked;
+use crate::build_dir::locked;
 
 /// The maximum memory for all comparisons that wait, in bytes. Any further release is compared again.
 const KEPT_BYTES_MAX: usize = 256 << 20;

@@ -6,8 +6,8 @@
 use quorate_proto::Purl;
 use quorate_proto::order::way::BuildOverrides;
 
-use super::fallback::Trial;
 use super::record::Record;
+use super::trial::Trial;
 use crate::environment::Inventory;
 use crate::finding::Finding;
 use crate::without::named;

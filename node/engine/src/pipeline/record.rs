@@ -12,7 +12,7 @@ use quorate_registries::traffic::Fetched;
 use serde_json::{Map, Value, json};
 
 use super::bounds::bounded;
-use super::fallback::Trial;
+use super::trial::Trial;
 use crate::ecosystem::object;
 use crate::environment::Surroundings;
 use crate::finding::{Finding, FoundProvenance, builder};

@@ -7,9 +7,9 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
-use super::init::{InitSpec, RelaySpec};
 use super::loader::Loader;
 use super::root::{self, Part};
+use super::spec::{InitSpec, RelaySpec};
 use super::{Command, HOME, Mode, Network, Root, SUBCOMMAND, SandboxError, seccomp};
 
 /// The path inside at which our own binary is mounted.

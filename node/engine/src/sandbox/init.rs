@@ -10,7 +10,6 @@
 use std::ffi::OsString;
 use std::io::{self, Write};
 use std::os::fd::AsFd;
-use std::path::PathBuf;
 use std::process::{Command, ExitCode, Stdio};
 use std::time::Duration;
 
@@ -18,6 +17,7 @@ use rustix::process::{DumpableBehavior, Pid, Resource, Rlimit, Signal, WaitOptio
 use serde::{Deserialize, Serialize};
 
 use super::counters::Counters;
+use super::spec::InitSpec;
 use super::{SUBCOMMAND, launch, relay};
 
 /// Threads of process 1, with two for each relayed connection. The kernel counts them together with the command's.
@@ -26,21 +26,6 @@ pub(super) const OWN_TASKS: u64 = 8 + relay::CONNECTIONS_MAX as u64 * 2;
 const NETWORK_PERIOD: Duration = Duration::from_secs(1);
 /// Exit code of a stage that failed before the command could start. 125 is what `env` and `timeout` use for this.
 const SETUP_FAILED: u8 = 125;
-
-/// Instructions for process 1, as JSON in its argument list. The command can read them, so they hold no secret.
-#[derive(Debug, Serialize, Deserialize)]
-pub(super) struct InitSpec {
-    pub(super) relay: Option<RelaySpec>,
-    pub(super) process_count_max: u64,
-    pub(super) file_bytes_max: u64,
-}
-
-/// The port on which the relay listens, and the socket to which it connects.
-#[derive(Debug, Serialize, Deserialize)]
-pub(super) struct RelaySpec {
-    pub(super) socket: PathBuf,
-    pub(super) port: u16,
-}
 
 /// One line of the report.
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -7,7 +7,7 @@ use std::os::unix::net::UnixStream;
 use std::sync::Arc;
 use std::thread;
 
-use super::init::RelaySpec;
+use super::spec::RelaySpec;
 
 /// Most connections at once. More wait until one is closed, so an installer that keeps its connections open must be set to fewer.
 pub(super) const CONNECTIONS_MAX: usize = 32;

@@ -2,13 +2,15 @@
 
 use std::fmt::Write as _;
 
+use quorate_engine::ecosystem::UNUSED_RECIPE;
+use quorate_engine::pipeline::recipe_of;
 use quorate_proto::account::Account;
 use quorate_report::text::sentence;
 use serde_json::{Value, json};
 
 use super::answer::{self, Answer};
 use super::checkout::Checkout;
-use crate::cli::rebuild::report::{evidence_lines, result_line};
+use crate::cli::rebuild::report::{evidence_lines, recipe_path, result_line};
 use crate::cli::rebuild::{self, DIFFERENT};
 
 /// Version of the JSON output.
@@ -31,6 +33,7 @@ pub(super) fn view(answers: &[Answer], checkout: &Checkout) -> Value {
             "exitCode": answer.exit_code(),
             "remedies": answer.remedies,
             "advice": answer.advice,
+            "recipe": answer.finding.as_ref().and_then(recipe_of),
             "finding": answer.finding.as_ref().map(rebuild::view),
         })
     };
@@ -92,6 +95,13 @@ fn details(answer: &Answer) -> String {
         }
         line("result", result_line(&finding.outcome));
         evidence_lines(finding, &mut line);
+        for unused in finding.assists.iter().filter(|assist| assist.name == UNUSED_RECIPE) {
+            line("recipe", format!("{} was not followed: {}", unused.value, unused.reason));
+        }
+        if let Some((path, recipe)) = recipe_path(finding).zip(recipe_of(finding)) {
+            line("recipe", format!("Nodes build by this recipe. To change it, commit a corrected one as {path}."));
+            recipe.lines().for_each(|text| line("", text.to_owned()));
+        }
     }
     text
 }

@@ -64,6 +64,12 @@ const ASSISTS: &[(&[&str], &str)] = &[
     (&["go-program", "go-linker", "packed-by-node"], "keep building the programs with `go build -trimpath`, from the tagged commit"),
     (&["uncounted-build", "recheck-at"], COMPLETE_BUILD),
     (&["tools-until"], "update the build tools, or pin them in a committed lock file"),
+    (
+        &["committed-recipe"],
+        "a new or changed recipe counts only once the release would pass without a rebuild, so the usual cooldown applies to it",
+    ),
+    (&["unused-recipe", "left-out-step"], "commit a recipe that builds as you do, after trying it with `quorate-node rebuild --recipe`"),
+    (&["local-recipe"], "commit the recipe, so that every node follows it"),
     (&["definition", "definition-drift"], "only nodes that have this definition use it: check again without --definitions"),
 ];
 

@@ -20,6 +20,7 @@ use serde_json::{Value, json};
 use tokio::task::JoinSet;
 
 use super::super::Format;
+use super::attempts::Attempts;
 use super::{print, table, view};
 
 /// Options for a list.
@@ -102,13 +103,19 @@ async fn row(engine: Arc<Engine>, entry: &Entry, time_limit: Duration, bar: &Pro
         Err(reason) => failed(entry, "not-attempted", &reason, false),
         Ok(job) => {
             let end = entry.mirror_ends.clone();
-            match within(time_limit, async move { mirror::ending(end.as_ref(), engine.rebuild(&job, &Silent)).await }).await {
+            let attempts = Arc::new(Attempts::beside(Silent));
+            let progress = Arc::clone(&attempts);
+            match within(time_limit, async move { mirror::ending(end.as_ref(), engine.rebuild(&job, &*progress)).await }).await {
                 Ok(Ok(finding)) => view(&finding),
                 Ok(Err(error)) => {
                     let passing = error.disposition() == Disposition::Retry;
                     failed(entry, "error", &format!("{:#}", anyhow::Error::from(error)), passing)
                 }
-                Err(stopped) => failed(entry, "time-limit", &stopped.to_string(), false),
+                Err(stopped) => {
+                    let mut row = failed(entry, "time-limit", &stopped.to_string(), false);
+                    row["attempts"] = json!(attempts.made());
+                    row
+                }
             }
         }
     };

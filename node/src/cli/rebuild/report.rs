@@ -1,6 +1,9 @@
 //! Prints a result for people.
 
+use std::path::Path;
+
 use quorate_engine::finding::Finding;
+use quorate_engine::pipeline::{WrittenRecipe, recipe_of};
 use quorate_normalize::reversed_diff;
 use quorate_proto::Digest;
 use quorate_proto::account::{Account, MemberDiff, Origins, Report};
@@ -67,11 +70,26 @@ pub(super) fn report(finding: &Finding) -> String {
         line("left", format!("{} intermediate files, which only a real build has", left.as_slice().len()));
     }
     evidence_lines(finding, &mut line);
+    if let Some(path) = recipe_path(finding).filter(|_| !finding.outcome.reproduces() && !is_accused(finding)) {
+        let advice = "`--print-recipe` shows how the node builds, and `--recipe FILE` tries a corrected recipe.";
+        line("next", format!("{advice} Every node follows one that a maintainer commits as {path}."));
+    }
     let seconds: Vec<_> = finding.seconds.iter().map(|(phase, seconds)| format!("{phase} {seconds:.2}")).collect();
     line("seconds", seconds.join(", "));
     line("fetched", fetched_line(&finding.fetched));
     // Strangers wrote some of this text. Control characters in it could send commands to the terminal.
     text.chars().map(|c| if c.is_control() && c != '\n' && c != '\t' { '\u{fffd}' } else { c }).collect()
+}
+
+fn is_accused(finding: &Finding) -> bool {
+    finding.account.as_ref().is_some_and(|account| account.conclusion.accuses())
+}
+
+/// Returns where a maintainer can commit a recipe for the package, if its build has followed one.
+pub(in crate::cli) fn recipe_path(finding: &Finding) -> Option<String> {
+    let kind = finding.package.kind().filter(|_| recipe_of(finding).is_some())?;
+    let folder = finding.source.as_ref()?.directory.as_deref().unwrap_or_default();
+    Some(Path::new(folder).join(WrittenRecipe::committed_path(kind)).display().to_string())
 }
 
 /// Prints the details of the outcome, the account, and the lines that differ.

@@ -53,9 +53,10 @@ async fn commands_of_the_workflow_run_before_the_build_and_hide_no_payload() {
 }
 
 #[tokio::test]
-async fn hints_that_the_build_does_not_need_are_not_used() {
+async fn a_workflow_that_does_not_work_is_followed_by_a_plain_build() {
     let finding = released_by("run: touch a, run: A=b uv build", COPY, wheel("print('demo')\n")).await;
-    assert_eq!((finding.attempts.len(), finding.assists.iter().filter(|assist| assist.name.starts_with("workflow")).count()), (1, 0));
+    assert_eq!((finding.attempts.len(), finding.assists.iter().filter(|assist| assist.name.starts_with("workflow")).count()), (2, 0));
+    assert!(finding.outcome.reproduces(), "{:?}", finding.attempts);
 }
 
 #[tokio::test]

@@ -6,8 +6,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::path::PathBuf;
 
-use quorate_inspect::git::Submodule;
-use quorate_inspect::git::repository::Repository;
 use quorate_proto::Timestamp;
 use quorate_proto::comparison::{DifferenceClass, Level};
 use quorate_proto::result::{Assist, Outcome, Phase};
@@ -15,10 +13,13 @@ use quorate_registries::cargo::index::Line;
 use semver::Version;
 
 use crate::ecosystem::{NEAREST_TOOLCHAIN, ToolchainUse, Tried, assist};
-use crate::ecosystems::cargo::lock;
 use crate::ecosystems::cargo::release::Facts;
 use crate::ecosystems::cargo::release::fingerprint::Fingerprint;
-use crate::ecosystems::cargo::toolchain::{Cargo, nearest};
+use crate::ecosystems::cargo::resolve::Manifest;
+use crate::executor::cargo::{SPARSE_SINCE, lock};
+use crate::executor::subject::{Plan, Taken, UploadValue};
+use crate::executor::toolchains::cargo::nearest;
+use crate::recipe::{CargoPackage, Directory, Git, Output, Recipe, ToolName};
 
 mod manifests;
 
@@ -26,8 +27,7 @@ mod manifests;
 /// have to be downloaded.
 const HELD_MAX: usize = 2;
 const BROUGHT_MAX: usize = 2;
-/// The first cargo that reads sparse indexes, and the first that always adds a lock file but has a flag against it.
-const SPARSE_SINCE: u64 = 68;
+/// The first cargo that always adds a lock file, but has a flag against it.
 const EXCLUDES_LOCK_SINCE: u64 = 90;
 /// The first cargo that records the commit, in `.cargo_vcs_info.json`.
 const RECORDS_COMMIT_SINCE: u64 = 30;
@@ -77,79 +77,21 @@ pub enum Lock {
     Published,
 }
 
-/// Everything that packing one candidate needs.
-#[derive(Clone, Debug)]
-pub struct BuildPlan {
-    /// The cargo.
-    pub cargo: Cargo,
-    /// The folder of the package in the tree.
-    pub folder: PathBuf,
-    /// The workspace's folder.
-    pub workspace: PathBuf,
-    /// The git repository around the tree.
-    pub checkout: Checkout,
-    /// The commit to name in the packed crate, if it is not the one that is packed.
-    pub named_commit: Option<String>,
-    /// Whether that commit is named with the mark of uncommitted changes.
-    pub is_dirty: bool,
-    /// Manifests with another text than in the tree, by their folders.
-    pub manifests: BTreeMap<PathBuf, String>,
-    /// A lock file to add to the tree.
-    pub lock: Option<Vec<u8>>,
-    /// Registries are shown as they were before this time.
-    pub cutoff: Option<Timestamp>,
-    /// The form in which cargo gets the index.
-    pub index: IndexKind,
-    /// Additional arguments for `cargo package`.
-    pub arguments: Vec<String>,
-    /// Settings that the source does not name.
-    pub assists: Vec<Assist>,
-}
-
-/// The git repository around the tree that cargo packs. Cargo asks it which files belong to the crate.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Checkout {
-    /// There is none, because the source is not a commit.
-    None,
-    /// A repository with this commit as its head. Newer versions of cargo record the commit in the archive.
-    Commit {
-        /// The repository that has the commit.
-        repository: Repository,
-        /// The commit.
-        commit: String,
-        /// Its submodules.
-        submodules: Vec<Submodule>,
-    },
-    /// A repository with the same files and without commits, so that cargo has none to record.
-    Unborn,
-}
-
-/// The form in which cargo gets an index.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum IndexKind {
-    /// Over HTTP, one file per crate.
-    Sparse,
-    /// As a git repository with these crates and their dependencies, for cargo before 1.68.
-    Git(BTreeSet<quorate_registries::cargo::index::CrateName>),
-}
-
 /// Input for a plan.
 #[derive(Debug)]
 pub struct Basis<'a> {
     /// Facts from the published file.
     pub facts: &'a Facts,
-    /// When it was published.
-    pub published_at: Option<Timestamp>,
     /// The folder of the package in the tree.
     pub folder: PathBuf,
     /// Facts from the source tree.
-    pub manifest: &'a crate::ecosystems::cargo::resolve::Manifest,
-    /// The commit that the tree comes from, if it does.
-    pub checkout: Checkout,
+    pub manifest: &'a Manifest,
+    /// Whether the tree comes from a commit.
+    pub is_commit: bool,
     /// The commit that the published file names, if it cannot give that file.
     pub lost_commit: Option<String>,
-    /// The cargo that runs the build.
-    pub cargo: Cargo,
+    /// The version of the cargo that runs the build.
+    pub cargo: &'a Version,
 }
 
 /// An attempt that does not apply to this source.
@@ -198,6 +140,13 @@ fn compressor(line: &Line) -> String {
 
 /// The first way to pack with today's cargo, if somebody ordered it.
 pub const ORDERED: Attempt = Attempt { cargo: Choice::Newest, lock: Lock::Own };
+
+/// Returns the attempt that completes a written recipe. It gets the published lock file only if it asks for that by name.
+pub(super) fn for_written(facts: &Facts, manifest: &Manifest, wants_lock: bool, toolchains: ToolchainUse) -> Attempt {
+    let cargo = next_attempt(&[], facts, toolchains).map_or(Choice::Nearest, |first| first.cargo);
+    let is_usable = !manifest.has_lock && facts.published.lock.as_deref().is_some_and(lock::is_checkable);
+    Attempt { cargo, lock: if wants_lock && is_usable { Lock::Published } else { Lock::Own } }
+}
 
 /// Chooses the next attempt from the outcomes so far.
 pub fn next_attempt(tried: &[Tried<Attempt>], facts: &Facts, toolchains: ToolchainUse) -> Option<Attempt> {
@@ -315,79 +264,64 @@ fn differs_only_in(outcome: &Outcome, is_one: impl Fn(&str, DifferenceClass) -> 
 }
 
 /// Plans one attempt.
-pub fn plan(basis: Basis<'_>, attempt: &Attempt) -> Result<BuildPlan, PlanError> {
-    let Basis { facts, published_at, folder, manifest, checkout, lost_commit, cargo } = basis;
-    let mut assists: Vec<_> = nearest_cargo(attempt, facts, &cargo).into_iter().collect();
-    let published_lock = facts.published.lock.clone();
-    let is_other_cargo = !facts.published.fingerprint.bounds().contains(&cargo.version.minor);
-    let mut arguments = Vec::new();
-    if published_lock.is_none() && is_other_cargo && cargo.version.minor >= EXCLUDES_LOCK_SINCE {
-        arguments.push("--exclude-lockfile".to_owned());
+pub(crate) fn plan(basis: &Basis<'_>, attempt: &Attempt) -> Result<Plan, PlanError> {
+    let Basis { facts, manifest, cargo, .. } = *basis;
+    let mut assists: Vec<_> = nearest_cargo(attempt, facts, cargo).into_iter().collect();
+    let is_other_cargo = !facts.published.fingerprint.bounds().contains(&cargo.minor);
+    let mut step = CargoPackage { directory: Directory::of(&basis.folder), ..CargoPackage::default() };
+    if facts.published.lock.is_none() && is_other_cargo && cargo.minor >= EXCLUDES_LOCK_SINCE {
+        step.arguments.push("--exclude-lockfile".to_owned());
         assists.push(assist("exclude-lockfile", "yes", "the published file has no lock file, which this cargo would always add"));
     }
-    let is_unborn =
-        matches!(checkout, Checkout::Commit { .. }) && facts.published.names_no_commit() && cargo.version.minor >= RECORDS_COMMIT_SINCE;
+    let is_unborn = basis.is_commit && facts.published.names_no_commit() && cargo.minor >= RECORDS_COMMIT_SINCE;
     if is_unborn {
         // Without a commit, cargo takes every file for an uncommitted change.
-        arguments.push("--allow-dirty".to_owned());
+        step.arguments.push("--allow-dirty".to_owned());
         let reason = "the published file names no commit, and this cargo would name the one that it packs";
         assists.push(assist("exclude-commit", "yes", reason));
     }
-    if let Some(commit) = &lost_commit {
-        let reason = if facts.published.is_dirty {
-            "the publisher packed this commit with uncommitted changes; another one was packed, and the file names this one as published"
-        } else {
-            "the repository has no such commit; another one was packed, and the file names this one as published"
-        };
-        assists.push(assist("published-commit", commit, reason));
+    if cargo.minor < SPARSE_SINCE && (manifest.has_lock || facts.published.lock.is_some()) {
+        step.indexed_crates = manifest.dependencies.iter().map(ToString::to_string).collect();
     }
-    let mut manifests = BTreeMap::new();
-    if let Some((text, assist)) = manifests::without_dev_dependencies(&facts.published, &manifest.text) {
-        manifests.insert(folder.clone(), text);
-        assists.push(assist);
-    }
-    if is_other_cargo && let Some((text, assist)) = manifests::with_resolver(&facts.published, &manifest.workspace_text) {
-        manifests.insert(manifest.workspace.clone(), text);
-        assists.push(assist);
-    }
-    let needs_index = manifest.has_lock || published_lock.is_some();
-    let index = match cargo.version.minor {
-        SPARSE_SINCE.. => IndexKind::Sparse,
-        _ if needs_index => IndexKind::Git(manifest.dependencies.clone()),
-        _ => IndexKind::Git(BTreeSet::new()),
-    };
-    let lock = match attempt.lock {
-        Lock::Own => None,
-        Lock::Published if manifest.has_lock => return Err(PlanError::OwnLock),
-        Lock::Published => {
-            assists.push(assist(
-                "published-lock",
-                "Cargo.lock",
-                "the repository has none, and one resolved at the publication date differs",
-            ));
-            published_lock
-        }
-    };
-    Ok(BuildPlan {
-        cargo,
-        folder,
-        workspace: manifest.workspace.clone(),
-        checkout: if is_unborn { Checkout::Unborn } else { checkout },
-        named_commit: lost_commit,
-        is_dirty: facts.published.is_dirty,
-        manifests,
-        lock,
-        cutoff: published_at,
-        index,
-        arguments,
-        assists,
-    })
+    let mut recipe = Recipe::new(Output::Cargo(step));
+    recipe.source.git = if is_unborn { Git::Staged } else { Git::Commit };
+    recipe.tools.insert(ToolName::Cargo, cargo.to_string());
+    let named = basis.lost_commit.as_deref().filter(|_| !is_unborn).map(|commit| named_commit(commit, facts));
+    let upload = named.into_iter().chain(edited_manifests(basis, is_other_cargo)).chain(published_lock(basis, attempt)?).collect();
+    Ok(Plan::new(recipe, assists, upload))
 }
 
-fn nearest_cargo(attempt: &Attempt, facts: &Facts, cargo: &Cargo) -> Option<Assist> {
-    let wanted = facts.cargos.first().filter(|wanted| attempt.cargo == Choice::Nearest && wanted.minor != cargo.version.minor)?;
-    let reason = format!("cargo {wanted} is not available on this node; {} was used", cargo.version);
-    Some(assist(NEAREST_TOOLCHAIN, &format!("cargo {}", cargo.version), &reason))
+fn named_commit(commit: &str, facts: &Facts) -> Taken {
+    let is_dirty = facts.published.is_dirty;
+    let reason = if is_dirty {
+        "the publisher packed this commit with uncommitted changes; another one was packed, and the file names this one as published"
+    } else {
+        "the repository has no such commit; another one was packed, and the file names this one as published"
+    };
+    UploadValue::Commit { id: commit.to_owned(), is_dirty }.with([assist("published-commit", commit, reason)])
+}
+
+fn edited_manifests(Basis { facts, folder, manifest, .. }: &Basis<'_>, is_other_cargo: bool) -> Option<Taken> {
+    let own = manifests::without_dev_dependencies(&facts.published, &manifest.text).map(|changed| (folder, changed));
+    let of_workspace = manifests::with_resolver(&facts.published, &manifest.workspace_text).filter(|_| is_other_cargo);
+    let changes = own.into_iter().chain(of_workspace.map(|changed| (&manifest.workspace, changed)));
+    let (texts, assists): (BTreeMap<_, _>, Vec<_>) = changes.map(|(folder, (text, assist))| ((folder.clone(), text), assist)).unzip();
+    (!texts.is_empty()).then(|| UploadValue::CargoManifests(texts).with(assists))
+}
+
+fn published_lock(Basis { facts, manifest, .. }: &Basis<'_>, attempt: &Attempt) -> Result<Option<Taken>, PlanError> {
+    let Some(lock) = facts.published.lock.clone().filter(|_| attempt.lock == Lock::Published) else { return Ok(None) };
+    if manifest.has_lock {
+        return Err(PlanError::OwnLock);
+    }
+    let reason = "the repository has none, and one resolved at the publication date differs";
+    Ok(Some(UploadValue::LockFile(manifest.workspace.clone(), lock).with([assist("published-lock", "Cargo.lock", reason)])))
+}
+
+fn nearest_cargo(attempt: &Attempt, facts: &Facts, cargo: &Version) -> Option<Assist> {
+    let wanted = facts.cargos.first().filter(|wanted| attempt.cargo == Choice::Nearest && wanted.minor != cargo.minor)?;
+    let reason = format!("cargo {wanted} is not available on this node; {cargo} was used");
+    Some(assist(NEAREST_TOOLCHAIN, &format!("cargo {cargo}"), &reason))
 }
 
 #[cfg(test)]

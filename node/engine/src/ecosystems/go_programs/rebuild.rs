@@ -14,17 +14,17 @@ use serde_json::{Value, json};
 use super::binary::BuildInfo;
 use super::flags;
 use super::plan::{Basis, Checkout, HEADER_CALL, Plan, plan};
-use super::proxy::{self, PORT};
 use super::recipes::Recipes;
-use super::toolchain::Go;
 use crate::build_dir::{BuildDir, BuildError, Failure, OUT, TOOLS, Task};
 use crate::ecosystem::{Context, Described, assist};
+use crate::executor::proxies::go::{self as proxy, PORT};
+use crate::executor::toolchains::go::Go;
 use crate::fetch::{Inputs, check_out};
 use crate::rebuild::{Built, blocking, store};
 use crate::sandbox::{Mode, Network};
 
 /// The folder of Go's build cache, below the tools folder.
-pub(super) const CACHE: &str = "cache";
+const CACHE: &str = "cache";
 /// The name of a compiled program in the output folder.
 const PROGRAM: &str = "program";
 /// The untracked file that makes Go call a checkout modified.

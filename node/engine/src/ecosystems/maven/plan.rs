@@ -6,26 +6,26 @@ use std::path::{Path, PathBuf};
 
 use quorate_inspect::checkout::tree;
 use quorate_inspect::definition::Field;
-use quorate_inspect::git::repository::adopt::Head;
 use quorate_inspect::release::Release;
-use quorate_inspect::source::{Candidate, LaidOut};
+use quorate_inspect::source::LaidOut;
 use quorate_proto::result::{Assist, Outcome, Phase};
 use quorate_rules::packaging::maven::OTHER_JDK;
 use quorate_rules::packaging::maven::pom::{Coordinates, POM, POM_BYTES_MAX, Pom};
 use quorate_rules::packaging::maven::{MANIFEST, POM_WRITERS};
-use serde_json::json;
 
 use super::hints::Hints;
-use super::jdk::{Jdk, USUAL};
-use super::proxy::Withheld;
 use super::{Facts, Part};
-use crate::build_dir::{BuildError, Cause, Failure};
-use crate::ecosystem::{Context, Described, Tried, assist, refuse_environment};
+use crate::build_dir::{Cause, Failure};
+use crate::ecosystem::{Tried, assist, refuse_environment};
+use crate::executor::maven::MAVEN;
+use crate::executor::proxies::maven::Withheld;
+use crate::executor::subject::{Plan, UploadValue};
+use crate::executor::toolchains::jdk::USUAL;
 use crate::line_endings::converted;
+use crate::recipe::{Directory, Git, MavenPackage, Output, Recipe, ToolName};
 use crate::workflow::inside;
 
-/// The usual Maven, and the last one with the old defaults for plugins without a version.
-pub(super) const MAVEN: &str = "3.9.9";
+/// The last Maven with the old defaults for plugins without a version.
 const OLD_MAVEN: &str = "3.6.3";
 const ATTEMPTS_MAX: usize = 4;
 const USUAL_UMASK: u32 = 0o022;
@@ -74,37 +74,11 @@ pub struct Project {
     modules: Vec<Coordinates>,
 }
 
-/// How a file is made.
-#[derive(Debug)]
-pub enum Plan {
-    /// It is the source's POM.
-    Pom {
-        /// Its text.
-        text: Vec<u8>,
-        /// What was done to that.
-        assists: Vec<Assist>,
-    },
-    /// Maven builds it.
-    Build(Box<Build>),
-}
-
-/// A run of Maven.
-#[derive(Debug)]
-pub struct Build {
-    pub(super) jdk: Jdk,
-    pub(super) maven: String,
-    /// The folders of the module, and of the POM that Maven starts with.
-    pub(super) folder: PathBuf,
-    pub(super) root: PathBuf,
-    /// Options for Java, and arguments for Maven.
-    pub(super) options: Vec<String>,
-    pub(super) arguments: Vec<String>,
-    pub(super) runs: usize,
-    pub(super) umask: u32,
-    pub(super) has_crlf: bool,
-    pub(super) head: Option<Head>,
-    pub(super) withheld: Withheld,
-    assists: Vec<Assist>,
+impl Attempt {
+    pub(super) fn first(facts: &Facts) -> Self {
+        let is_sources = facts.listing.part() == Some(Part::Sources);
+        Self { tests: false, old_maven: false, twice: facts.published.was_packed_twice, release: is_sources }
+    }
 }
 
 impl fmt::Display for Attempt {
@@ -131,7 +105,7 @@ impl Project {
         Ok(Self { pom: tree::read(tree, folder.join(POM), POM_BYTES_MAX)?, root, writes_pom, options, modules })
     }
 
-    fn withheld(&self, release: &Release<Facts>) -> Withheld {
+    pub(super) fn withheld(&self, release: &Release<Facts>) -> Withheld {
         let own = &release.facts.listing.release;
         // A module with a version of its own is released apart from this one. A version with a property is taken for the release's.
         let is_sibling = |module: &&Coordinates| module.version == own.version || module.version.contains("${");
@@ -154,7 +128,7 @@ fn modules_below(tree: &Path, root: &Path) -> std::io::Result<Vec<Coordinates>> 
 pub(super) fn next_attempt(tried: &[Tried<Attempt>], facts: &Facts) -> Option<Attempt> {
     let is_sources = facts.listing.part() == Some(Part::Sources);
     let Some(Tried { attempt, outcome, cause, .. }) = tried.last() else {
-        return Some(Attempt { tests: false, old_maven: false, twice: facts.published.was_packed_twice, release: is_sources });
+        return Some(Attempt::first(facts));
     };
     let has_profiles = is_sources || !facts.description.release_profiles.is_empty();
     let other_profiles = Attempt { release: attempt.release != has_profiles, ..*attempt };
@@ -180,71 +154,61 @@ fn is_one_sided(difference: &quorate_proto::comparison::Difference) -> bool {
     difference.published.is_none() || difference.rebuilt.is_none()
 }
 
-pub(super) async fn plan(
-    context: &Context,
-    release: &Release<Facts>,
-    candidate: &Candidate,
-    LaidOut { folder, manifest: project, .. }: &LaidOut<Project>,
-    attempt: Attempt,
-) -> Result<Plan, BuildError> {
+/// Plans one attempt. `hints` are what others have recorded about the release's build.
+pub(super) fn plan(release: &Release<Facts>, at: &LaidOut<Project>, attempt: Attempt, hints: Hints) -> Result<Plan, Failure> {
     refuse_environment(&release.settings, "a Maven build")?;
-    let Facts { listing, description, published, .. } = &release.facts;
-    let Some(pom) = &project.pom else {
-        return Err(Failure::found(Phase::Plan, "the source has no pom.xml, and builds of Gradle are not run").into());
-    };
+    let (Facts { listing, description, published, .. }, LaidOut { folder, manifest: project, .. }) = (&release.facts, at);
+    let pom =
+        project.pom.as_ref().ok_or_else(|| Failure::found(Phase::Plan, "the source has no pom.xml, and builds of Gradle are not run"))?;
     if listing.part() == Some(Part::Pom) {
-        return plan_pom(release, pom, project.writes_pom);
+        return plan_pom(release, folder, pom, project.writes_pom);
     }
-    let (hints, defined) =
-        (Hints::of(context, &listing.release).await?, |tool: &str| release.settings.get(&Field::Tool(tool.to_owned())).cloned());
+    let defined = |tool: &str| release.settings.get(&Field::Tool(tool.to_owned())).cloned();
     // A hint may know the patch release of a JDK that the file states only roughly.
     let hinted = hints.jdk.clone().filter(|hint| published.jdk.as_ref().is_none_or(|own| hint.starts_with(own.as_str())));
     let usual = || USUAL.into_iter().find(|usual| *usual >= published.jdk_min).unwrap_or(published.jdk_min).to_string();
     let stated = defined("java").or(hinted).or_else(|| published.jdk.clone());
-    let wanted = stated.clone().unwrap_or_else(usual);
-    let jdk = Jdk::nearest(context, &wanted).await?;
+    let java = stated.clone().unwrap_or_else(usual);
     let maven = defined("maven").or(attempt.old_maven.then(|| OLD_MAVEN.to_owned())).or_else(|| published.maven.clone()).or(hints.maven);
     let offset =
         |seconds: i64| format!("GMT{}{:02}:{:02}", if seconds < 0 { '-' } else { '+' }, seconds.abs() / 3600, seconds.abs() / 60 % 60);
-    let (zone, umask) = (published.zone.map(offset).or(hints.zone), published.umask.or(hints.umask).unwrap_or(USUAL_UMASK));
+    let zone = published.zone.map(offset).or(hints.zone);
+    let umask = published.umask.or(hints.umask).filter(|umask| *umask != USUAL_UMASK).map(|umask| format!("{umask:03o}"));
     let has_crlf = (published.has_crlf && !pom.contains(&b'\r')) || hints.has_crlf;
-    let unstated = || assist(OTHER_JDK, &format!("java {}", jdk.tool.version), "the file does not say which JDK built it");
     let assists = [
-        if stated.is_some() { jdk.assist(&wanted) } else { Some(unstated()) },
+        stated.is_none().then(|| assist(OTHER_JDK, &format!("java {java}"), "the file does not say which JDK built it")),
         zone.as_ref().map(|zone| assist("time-zone", zone, "the times of the published members are of this zone")),
-        (umask != USUAL_UMASK).then(|| assist("umask", &format!("{umask:03o}"), "the published members have such modes")),
+        umask.as_ref().map(|umask| assist("umask", umask, "the published members have such modes")),
         has_crlf.then(crlf),
     ];
-    let mut options = project.options.clone();
-    options.push(format!("-Duser.timezone={}", zone.as_deref().unwrap_or("UTC")));
-    options.extend((published.writes_crlf || hints.has_crlf).then(|| "-Dline.separator=\r\n".to_owned()));
+    let mut java_options = project.options.clone();
+    java_options.push(format!("-Duser.timezone={}", zone.as_deref().unwrap_or("UTC")));
+    java_options.extend((published.writes_crlf || hints.has_crlf).then(|| "-Dline.separator=\r\n".to_owned()));
     let profiles: Vec<_> =
         description.release_profiles.iter().filter(|_| attempt.release).chain(&hints.profiles).map(String::as_str).collect();
-    Ok(Plan::Build(Box::new(Build {
-        maven: maven.unwrap_or_else(|| MAVEN.to_owned()),
-        arguments: arguments(&release.facts, attempt, (pom, folder.strip_prefix(&project.root).unwrap_or(folder)), &profiles),
-        folder: folder.clone(),
-        root: project.root.clone(),
-        runs: 1 + usize::from(attempt.twice),
-        assists: assists.into_iter().flatten().collect(),
-        jdk,
-        options,
+    let mut recipe = Recipe::new(Output::Maven(MavenPackage {
+        arguments: arguments(&release.facts, attempt, folder.strip_prefix(&project.root).unwrap_or(folder), &profiles),
+        directory: Directory::of(folder),
+        root: Directory::of(&project.root),
+        twice: attempt.twice,
+        java_options,
         umask,
-        has_crlf,
-        head: candidate.head(),
-        withheld: project.withheld(release),
-    })))
+    }));
+    recipe.source.crlf = has_crlf;
+    recipe.tools.extend([(ToolName::Java, java), (ToolName::Maven, maven.unwrap_or_else(|| MAVEN.to_owned()))]);
+    let has_placeholder = Pom::parse(pom).is_some_and(|pom| pom.own.version.contains("${revision}"));
+    let version = has_placeholder.then(|| UploadValue::Version(listing.release.version.clone()).with([]));
+    Ok(Plan::new(recipe, assists.into_iter().flatten().collect(), version.into_iter().collect()))
 }
 
-fn plan_pom(release: &Release<Facts>, pom: &[u8], is_written: bool) -> Result<Plan, BuildError> {
+fn plan_pom(release: &Release<Facts>, folder: &Path, pom: &[u8], is_written: bool) -> Result<Plan, Failure> {
     let other = converted(pom).filter(|_| release.facts.published.has_crlf != pom.contains(&b'\r'));
-    let (assists, text) = (other.iter().map(|_| crlf()).collect(), other.unwrap_or_else(|| pom.to_vec()));
-    if is_written && quorate_proto::Digest::of(&text) != release.digest {
-        return Err(
-            Failure::found(Phase::Plan, "a plugin writes the published POM, so only its dependencies are held against the source").into()
-        );
+    if is_written && quorate_proto::Digest::of(other.as_deref().unwrap_or(pom)) != release.digest {
+        return Err(Failure::found(Phase::Plan, "a plugin writes the published POM, so only its dependencies are held against the source"));
     }
-    Ok(Plan::Pom { text, assists })
+    let mut recipe = Recipe::new(Output::Pom { directory: Directory::of(folder) });
+    recipe.source.git = Git::None;
+    Ok(Plan::new(recipe, Vec::new(), other.map(|_| UploadValue::OtherLineEndings.with([crlf()])).into_iter().collect()))
 }
 
 fn crlf() -> Assist {
@@ -252,12 +216,9 @@ fn crlf() -> Assist {
 }
 
 /// `module` is the module's folder below that in which Maven starts.
-fn arguments(facts: &Facts, attempt: Attempt, (pom, module): (&[u8], &Path), profiles: &[&str]) -> Vec<String> {
+fn arguments(facts: &Facts, attempt: Attempt, module: &Path, profiles: &[&str]) -> Vec<String> {
     let mut all: Vec<_> =
         SKIPPED.iter().chain((!attempt.tests).then_some(&"maven.test.skip")).map(|name| format!("-D{name}=true")).collect();
-    if Pom::parse(pom).is_some_and(|pom| pom.own.version.contains("${revision}")) {
-        all.extend([format!("-Drevision={}", facts.listing.release.version), "-Dsha1=".to_owned(), "-Dchangelist=".to_owned()]);
-    }
     if !module.as_os_str().is_empty() {
         all.extend([format!("--projects=./{}", module.display()), "--also-make".to_owned()]);
     }
@@ -268,23 +229,4 @@ fn arguments(facts: &Facts, attempt: Attempt, (pom, module): (&[u8], &Path), pro
         all.push("org.apache.maven.plugins:maven-source-plugin:jar-no-fork".to_owned());
     }
     all
-}
-
-impl Plan {
-    pub(super) fn describe(&self) -> Described {
-        let build = match self {
-            Self::Pom { assists, .. } => return Described { words: POM.to_owned(), assists: assists.clone(), ..Described::default() },
-            Self::Build(build) => build,
-        };
-        let (java, maven) = (&build.jdk.tool.version, &build.maven);
-        let parameters =
-            json!({ "java": java, "maven": maven, "options": build.options, "arguments": build.arguments, "runs": build.runs });
-        Described {
-            words: format!("Maven {maven}, JDK {java}"),
-            parameters: parameters.as_object().cloned().unwrap_or_default(),
-            assists: build.assists.clone(),
-            settings: [("java", java), ("maven", maven)].map(|(tool, version)| (Field::Tool(tool.to_owned()), version.clone())).into(),
-            tools: vec![build.jdk.tool.clone()],
-        }
-    }
 }

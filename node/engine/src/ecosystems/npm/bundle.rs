@@ -1,46 +1,29 @@
 //! Rebuilds the generated files of a GitHub Action with the npm builder. See `docs/spec/build-types.md`, section "GitHub Actions".
 
-mod bun;
 pub(crate) mod outputs;
+mod plan;
 mod project;
-mod shared;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use quorate_inspect::checkout::tree;
 use quorate_inspect::git::repository::adopt::commit_all;
 use quorate_inspect::source::{Candidate, Lack};
-use quorate_proto::Digest;
 use quorate_proto::result::{Assist, Phase};
 use quorate_rules::contents::file_kinds::extension;
-use semver::Version;
 use serde_json::json;
 
-use super::fetch::{self, Peers};
-use super::plan::installer::{self, Manager};
-use super::plan::{Install, inside};
-use super::proxy::{Scope, TimeMachine, Withheld};
-use super::rebuild::Build;
-use super::rebuild::bench::Bench;
-use super::source::lock::{Choices, Pins};
-use super::source::{LOCK_BYTES_MAX, Project};
-use super::{Npm, variables_of_commit};
+use super::Npm;
 use crate::build_dir::{BuildDir, BuildError, Failure};
-use crate::ecosystem::{Described, ToolchainUse, object, tools_in_words};
+use crate::ecosystem::{Described, LEFT_OUT_REQUIREMENTS, object, tools_in_words};
+use crate::executor::subject::{OwnRegistry, Subject};
 use crate::fetch::Inputs;
 use crate::proxy::describe;
 use crate::rebuild::blocking;
-use bun::BunProject;
 use outputs::{RebuiltOutput, is_javascript};
-use project::BundleProject;
-use shared::BuildKey;
-pub(super) use shared::SharedBundles;
-
-/// The texts with which lock files name a dependency in a git repository. A build cannot fetch those.
-const GIT_DEPENDENCIES: [&str; 4] = ["\"git+", "\"github:", ".git#", "codeload.github.com"];
+use plan::BunProject;
 
 /// The build that an action needs.
 pub(crate) struct BundleRequest<'a> {
@@ -71,28 +54,6 @@ pub(crate) struct Bundle {
     pub(crate) is_complete: bool,
 }
 
-/// The program that installs the locked versions.
-enum Installer {
-    /// npm, yarn or pnpm, with the text of the lock file.
-    OfNode(Box<Install>, String),
-    Bun(BunProject),
-}
-
-impl Installer {
-    /// Returns yarn or pnpm, if one of them installs.
-    fn manager(&self) -> Option<&Manager> {
-        match self {
-            Self::OfNode(install, _) => install.manager.as_ref(),
-            Self::Bun(_) => None,
-        }
-    }
-
-    fn lock_text(&self) -> &str {
-        let (Self::OfNode(_, lock_text) | Self::Bun(BunProject { lock_text, .. })) = self;
-        lock_text
-    }
-}
-
 impl BundleRequest<'_> {
     /// Returns the other files in the `dist` directories of the action. Rebuilding them too lets the build serve the other actions of the
     /// commit.
@@ -116,29 +77,11 @@ impl BundleRequest<'_> {
     fn bundled(&self) -> impl Iterator<Item = &String> {
         self.generated.iter().filter(|path| outputs::modules_directory(path).is_none())
     }
-
-    fn lacks_a_file(&self, root: &Path) -> bool {
-        self.bundled().any(|path| !matches!(tree::open(root, Path::new(path)), Ok(Some(_))))
-    }
 }
 
 impl Npm {
-    /// Rebuilds the generated files of an action, or takes them from the build of another action of the same commit.
+    /// Rebuilds the generated files of an action. Other actions of the commit share the build, and an action that has had it gets a new one.
     pub(crate) async fn bundle(&self, request: &BundleRequest<'_>) -> Result<Arc<Bundle>, BuildError> {
-        let key = BuildKey { commit: request.candidate.source.commit.clone(), deleted: request.deleted() };
-        let slot = self.bundles.slot(key, request.directory);
-        let mut is_own = false;
-        let build = || {
-            is_own = true;
-            self.fresh_bundle(request)
-        };
-        let bundle = Arc::clone(slot.get_or_try_init(build).await?);
-        let has_all_files = request.generated.iter().chain(request.others).all(|path| bundle.outputs.contains_key(path));
-        if is_own || has_all_files { Ok(bundle) } else { self.fresh_bundle(request).await }
-    }
-
-    /// Rebuilds the generated files of an action in a new build directory.
-    pub(crate) async fn fresh_bundle(&self, request: &BundleRequest<'_>) -> Result<Arc<Bundle>, BuildError> {
         let build_dir = self.context.build_dir(self.context.limits.clone())?;
         let bundle = Box::pin(self.bundle_in(&build_dir, request)).await;
         // Removing a large tree takes long, and must not hold up other jobs.
@@ -147,75 +90,31 @@ impl Npm {
     }
 
     async fn bundle_in(&self, build_dir: &BuildDir, request: &BundleRequest<'_>) -> Result<Bundle, BuildError> {
-        let root = build_dir.source();
+        let (root, candidate) = (build_dir.source(), request.candidate);
         lay_out(&root, request).await?;
-        let BundleProject { folder, project, scripts, node } = project::find(&root, request.directory, request.generated)?;
-        let installer = self.installer(&root, &folder, &project, request.candidate.time)?;
-        let mut assists: Vec<Assist> = installer.manager().and_then(|manager| installer::guess(&project, manager)).into_iter().collect();
-        let mut bench = self.bench_of_major(node, installer.manager().cloned(), &mut assists).await?;
-        bench.variables.extend(variables_of_commit(request.candidate));
-        bench.variables.extend(fetch::shell_variables(&scripts.checkers));
-        fetch::lay_out_programs(build_dir, &bench.build, &scripts.skipped, &scripts.checkers)?;
-        if let Installer::Bun(bun) = &installer {
-            bench.build.tools.push(bun.lay_out(build_dir, &self.tool_source().await?, request.candidate.time, &mut assists).await?);
-        }
-        build_dir.hand_over()?;
+        let found = project::find(&root, request.directory, request.generated)?;
+        let bun = BunProject::find(&root, &found.folder, &found.project)?;
+        let plan = plan::plan(&found, bun.as_ref(), candidate, request.bundled().cloned().collect(), self.context.toolchains)?;
+        let subject = Subject::new(candidate, &"action".parse().expect("a word is a file name"), None, OwnRegistry::None);
+        let shared_as = Some(Path::new(".").join(request.directory).display().to_string());
+        let execution = self.executor.prepare(plan, Subject { shared_as, ..subject }).await?;
+        let inputs = self.executor.fetch(&execution, build_dir).await?;
+        let (violations, of_build) = self.executor.finish_in_tree(&execution, build_dir).await?;
 
-        let inputs = match &installer {
-            Installer::OfNode(install, lock_text) => {
-                let peers = if lock_text.contains("\"peer\": true") { Peers::Locked } else { Peers::Ignored };
-                let registry = self.locked_registry(install.pins.clone()).await?;
-                fetch::install_with(build_dir, &bench, install, registry, peers).await?
-            }
-            Installer::Bun(bun) => bun.install(build_dir, &bench, self.locked_registry(bun.pins()).await?).await?,
-        };
+        let project::BundleProject { folder, project, scripts, .. } = found;
+        let was_needed = |script: &&String| of_build.iter().any(|said| said.name == "build-script" && said.value.ends_with(*script));
+        let ran: Vec<_> = scripts.first.iter().chain(scripts.reserve.iter().filter(was_needed)).map(String::as_str).collect();
+        let built_with = tools_in_words(&execution.tools.described());
+        let parameters = object(json!({ "builtWith": built_with, "project": folder.to_string_lossy(), "scripts": ran }));
+        let mut described = execution.describe(format!("{built_with}; {}", ran.join(", ")), parameters);
+        let has_git_dependencies = bun.map_or(project.lock.is_some_and(|lock| lock.has_git_dependencies), |bun| bun.has_git_dependencies);
+        let lacks_source = candidate.lacks.iter().any(|lack| !matches!(lack, Lack::Content(_)));
+        let is_complete = !lacks_source && !has_git_dependencies && of_build.iter().all(|said| said.name != LEFT_OUT_REQUIREMENTS);
+        let assists = [std::mem::take(&mut described.assists), of_build].concat();
 
-        let mut build = Build::new(build_dir, &bench);
-        let mut ran = Vec::new();
-        for (place, script) in scripts.first.iter().chain(&scripts.reserve).enumerate() {
-            if place >= scripts.first.len() && !request.lacks_a_file(&root) {
-                break;
-            }
-            build.script(installer.manager().is_some(), &inside(&folder), script).await?;
-            ran.push(script.as_str());
-        }
-        let (violations, left_out) = build.into_notes();
-        let lacks_source = request.candidate.lacks.iter().any(|lack| !matches!(lack, Lack::Content(_)));
-        let is_complete = left_out.is_empty() && !lacks_source && !GIT_DEPENDENCIES.iter().any(|text| installer.lock_text().contains(text));
-        assists.extend(left_out);
-
-        let paths = request.read();
-        let committed = request.committed.clone();
+        let (paths, committed) = (request.read(), request.committed.clone());
         let outputs = blocking(move || outputs::read(&root, &paths, &committed)).await?;
-        let described = described(&bench, &folder, &ran);
         Ok(Bundle { folder, scripts: scripts.first, described, inputs, assists, violations, outputs, is_complete })
-    }
-
-    /// Plans an installation of exactly the locked versions.
-    fn installer(&self, root: &Path, folder: &Path, project: &Project, date: Option<i64>) -> Result<Installer, BuildError> {
-        let refuse = |reason: &str| Failure::found(Phase::Plan, reason);
-        let bun = BunProject::find(root, folder, project)?;
-        let manager = installer::own(project, date);
-        let needed = bun.as_ref().map(|_| "bun").or(manager.as_ref().map(Manager::name));
-        if let Some(needed) = needed.filter(|_| self.context.toolchains == ToolchainUse::Machine) {
-            return Err(refuse(&format!("the lock file needs {needed}, and only this machine's node and npm are allowed")).into());
-        }
-        if let Some(bun) = bun {
-            return Ok(Installer::Bun(bun));
-        }
-        let lock = project.lock.as_ref().ok_or_else(|| refuse("the commit has no lock file, so the bundled versions are unknown"))?;
-        let bytes = tree::read(root, project.root.join(lock.kind.file()), LOCK_BYTES_MAX)?.unwrap_or_default();
-        Ok(Installer::OfNode(Box::new(Install::of_lock(&project.root, lock, manager)), String::from_utf8_lossy(&bytes).into_owned()))
-    }
-
-    /// Returns a view of the registry that has the locked versions at any date, because the publisher sets the date of a commit.
-    async fn locked_registry(&self, pins: Pins) -> Result<TimeMachine, BuildError> {
-        let registry = self.default_registry().await?;
-        // An action is not published to the registry, so there is no release of its own to withhold.
-        let name = "action".parse().expect("a word is a valid package name");
-        let withheld = Withheld { name, version: Version::new(u64::MAX, 0, 0), digest: Digest::of(b""), others: Vec::new() };
-        let cache = self.context.cache.clone();
-        Ok(TimeMachine { registry, cutoff: None, pins, choices: Choices::new(), scope: Scope::Pinned, withheld, cache })
     }
 }
 
@@ -229,11 +128,4 @@ async fn lay_out(root: &Path, request: &BundleRequest<'_>) -> Result<(), BuildEr
     let deleted = request.deleted();
     blocking(move || Ok(outputs::delete(&tree, &deleted)?)).await?;
     commit_all(root).await.map_err(|error| failed(error.is_temporary(), describe(&error)))
-}
-
-fn described(bench: &Bench, folder: &Path, scripts: &[&str]) -> Described {
-    let tools: Vec<_> = bench.build.tools.iter().chain(bench.other.iter().map(|other| &other.tool)).cloned().collect();
-    let built_with = tools_in_words(&tools);
-    let parameters = object(json!({ "builtWith": built_with, "project": folder.to_string_lossy(), "scripts": scripts }));
-    Described { words: format!("{built_with}; {}", scripts.join(", ")), parameters, tools, ..Described::default() }
 }

@@ -1,35 +1,64 @@
 //! Reads the manifest and the lock file of an npm package from a source tree. Runs nothing from it.
 
-pub mod lock;
 pub mod siblings;
 
 use std::collections::BTreeSet;
+use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
 use quorate_inspect::checkout::tree;
-use quorate_inspect::source::ResolveError;
+use quorate_inspect::registry::npm::release::{Archive, Facts, manifest as release_manifest};
+use quorate_inspect::source::{Candidate, ResolveError};
 use quorate_proto::PackageType;
+use quorate_registries::cache::digest_of;
 use quorate_registries::npm::PackageName;
 use quorate_registries::npm::packument::{version, word};
 use semver::Version;
 use serde_json::Value;
 
-use crate::ecosystems::npm::plan::installer::declared_in;
-use crate::ecosystems::npm::release::manifest as release_manifest;
+pub use crate::executor::npm_lock as lock;
+use crate::executor::npm_lock::{LOCK_BYTES_MAX, Lock, LockKind};
 use crate::workflow::{Publication, publications};
-use lock::{Lock, LockKind};
 use siblings::Sibling;
 
 /// The file that names what npm leaves out of a package.
 pub const IGNORE_FILE: &str = ".npmignore";
 
 pub(super) const MANIFEST_BYTES_MAX: u64 = 4 << 20;
-pub(super) const LOCK_BYTES_MAX: u64 = 64 << 20;
 /// Limits for the search for a package: depth and number of folders.
 const DEPTH_MAX: usize = 4;
 const FOLDERS_MAX: usize = 4000;
 /// Licence files that some publishing tools copy from the workspace into a package without one.
 const LICENCES: [&str; 6] = ["LICENSE", "LICENSE.md", "LICENSE.txt", "LICENCE", "LICENCE.md", "license"];
+
+/// What a source says about one published npm package.
+#[derive(Clone, Debug, Default)]
+pub struct Source {
+    pub(crate) project: Project,
+    /// The folder of the package in the tree.
+    pub(crate) folder: PathBuf,
+    pub(crate) files: SourceFiles,
+    pub(crate) commit: Option<String>,
+    /// The last part of the repository's address, if it can be the name of a folder.
+    pub(crate) repository_name: Option<String>,
+    /// The time of the source, in Unix seconds.
+    pub(crate) time: Option<i64>,
+}
+
+/// Where the source has the published files. Each is named by its path in the package.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct SourceFiles {
+    /// Those in the package's folder.
+    pub(crate) all: BTreeSet<String>,
+    /// Those of them whose content is the same in both.
+    pub(crate) same: BTreeSet<String>,
+    /// The licence files that only the workspace has.
+    pub(crate) licences: Vec<String>,
+    /// The others, which a build must make.
+    pub(crate) missing: Vec<String>,
+    /// Whether the source has one of them as an executable file.
+    pub(crate) has_executables: bool,
+}
 
 /// An npm package in a source tree.
 #[derive(Clone, Debug, Default)]
@@ -41,6 +70,8 @@ pub struct Project {
     pub manifest_text: Vec<u8>,
     /// The nearest lock file, in the package's folder or above.
     pub lock: Option<Lock>,
+    /// The package's own folder, if it has a lock file besides that of its workspace.
+    pub further_lock: Option<PathBuf>,
     /// The folder of the lock file, else of the workspace, else the package's own.
     pub root: PathBuf,
     /// The manifest in that folder, if it is not the package's own.
@@ -61,6 +92,51 @@ pub struct Project {
     pub is_placeholder: bool,
 }
 
+impl Source {
+    /// Finds the published package in the files of a candidate.
+    pub(super) fn read(tree: &Path, candidate: &Candidate, facts: &Facts) -> Result<Self, ResolveError> {
+        let Facts { name, version, directory, archive, .. } = facts;
+        let (folder, project) = match candidate.directory.as_deref().and_then(Path::to_str) {
+            Some(folder) => chosen(tree, name, version, folder)?,
+            None => find(tree, name, version, directory.as_deref())?,
+        };
+        let (files, commit) = (SourceFiles::of(tree, &folder, &project, archive), candidate.source.commit.clone());
+        Ok(Self { project, folder, files, commit, repository_name: repository_name(candidate), time: candidate.time })
+    }
+}
+
+impl SourceFiles {
+    pub(super) fn of(tree: &Path, folder: &Path, project: &Project, archive: &Archive) -> Self {
+        let mut files = Self::default();
+        for (path, member) in &archive.members {
+            let Ok(Some(file)) = tree::open(tree, &folder.join(path)) else {
+                if project.licences.contains(path) { &mut files.licences } else { &mut files.missing }.push(path.clone());
+                continue;
+            };
+            files.all.insert(path.clone());
+            let Ok(meta) = file.metadata() else { continue };
+            files.has_executables |= meta.permissions().mode() & 0o111 != 0;
+            // Most changed files differ in size, and then need no hashing.
+            if meta.len() == member.size_bytes && digest_of(file).is_ok_and(|(digest, _)| digest == member.digest) {
+                files.same.insert(path.clone());
+            }
+        }
+        files
+    }
+
+    /// Returns whether published files are missing from the source or differ from it. Packers change the manifest themselves.
+    pub(crate) fn needs_build(&self) -> bool {
+        !self.missing.is_empty() || self.all.difference(&self.same).any(|path| path != "package.json")
+    }
+}
+
+/// Returns the name under which `git clone` would check out the candidate.
+pub(super) fn repository_name(candidate: &Candidate) -> Option<String> {
+    let name = candidate.source.uri.trim_end_matches('/').rsplit('/').next()?.trim_end_matches(".git");
+    let is_plain = name.chars().all(|letter| letter.is_ascii_alphanumeric() || "-_.".contains(letter)) && !name.starts_with('.');
+    (candidate.source.commit.is_some() && is_plain && (1..=100).contains(&name.len())).then(|| name.to_owned())
+}
+
 impl Project {
     /// Whether the lock file has every requirement of the package and of its workspace. `npm ci` refuses others.
     pub fn is_locked(&self) -> bool {
@@ -70,6 +146,13 @@ impl Project {
         let fits = |lock: &Lock| self.workspace.is_none() || lock.has_workspaces;
         self.lock.as_ref().is_some_and(|lock| fits(lock) && names.all(|name| lock.names.contains(name)))
     }
+}
+
+/// The manager and the version in `"packageManager": "pnpm@8.14.0+sha256.…"` or in `devEngines`.
+pub fn declared_in(manifest: &Value) -> Option<(&str, &str)> {
+    let engine = &manifest["devEngines"]["packageManager"];
+    let in_engines = || Some((word(&engine["name"])?, word(&engine["version"])?));
+    word(&manifest["packageManager"]).and_then(|text| text.split_once('@')).or_else(in_engines)
 }
 
 /// Finds the package in a tree: in the folder that the publisher names, then at the top, then in folders below.
@@ -99,10 +182,10 @@ pub fn find(tree: &Path, name: &PackageName, wanted: &Version, named: Option<&st
 
 /// Reads the project in `folder`, whose `package.json` has these bytes.
 pub(super) fn project_in(tree: &Path, folder: &Path, manifest_text: Vec<u8>) -> Result<Project, ResolveError> {
-    let (lock, root) = lock_above(tree, folder)?;
+    let (lock, root, further_lock) = lock_above(tree, folder)?;
     let has_ignore_file = tree::open(tree, &folder.join(IGNORE_FILE))?.is_some();
     let manifest = release_manifest(&manifest_text);
-    let mut project = Project { manifest, manifest_text, lock, root, has_ignore_file, ..Project::default() };
+    let mut project = Project { manifest, manifest_text, lock, further_lock, root, has_ignore_file, ..Project::default() };
     let listing = tree::read(tree, project.root.join("pnpm-workspace.yaml"), MANIFEST_BYTES_MAX)?.unwrap_or_default();
     project.is_pnpm_workspace = String::from_utf8_lossy(&listing).lines().any(|line| line.starts_with("packages:"));
     project.publication = publication(tree, folder);
@@ -140,24 +223,24 @@ fn is_placeholder(text: &str) -> bool {
     text.is_empty() || text == "0.0.0" || text.starts_with("0.0.0-")
 }
 
-/// Finds the nearest lock file, and the folder to install in.
+/// Finds the nearest lock file, the folder to install in, and the folder of a further lock file.
 ///
 /// A package of a workspace may have a lock file of its own, but the build tools of all packages stand in the workspace's
 /// manifest. So both lock files count, and the workspace is installed.
-fn lock_above(tree: &Path, folder: &Path) -> Result<(Option<Lock>, PathBuf), ResolveError> {
+fn lock_above(tree: &Path, folder: &Path) -> Result<(Option<Lock>, PathBuf, Option<PathBuf>), ResolveError> {
     let workspace = workspace_root(tree, folder)?;
     for above in folder.ancestors() {
         let Some(lock) = lock_in(tree, above)? else { continue };
         let Some(root) = workspace.filter(|root| above != root && above.starts_with(root)) else {
-            return Ok((Some(lock), above.to_owned()));
+            return Ok((Some(lock), above.to_owned(), None));
         };
         let joined = match lock_in(tree, &root)? {
             Some(of_workspace) => of_workspace.joined(lock),
             None => Lock { names: BTreeSet::new(), ..lock },
         };
-        return Ok((Some(joined), root));
+        return Ok((Some(joined), root, Some(above.to_owned())));
     }
-    Ok((None, workspace.unwrap_or_else(|| folder.to_owned())))
+    Ok((None, workspace.unwrap_or_else(|| folder.to_owned()), None))
 }
 
 /// The lock file of a folder. Of several, the one of the package manager that the manifest names.

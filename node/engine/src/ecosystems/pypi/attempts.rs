@@ -39,20 +39,15 @@ fn is_hinted(tried: &Tried<Attempt>) -> bool {
     matches!(tried.attempt.toolchain, Toolchain::OfWorkflow | Toolchain::OfWorkflowWithPython)
 }
 
-/// The second attempt, if the first one gave no match and the release workflow does something else. `machine` is the minor version
-/// of the machine's Python.
+/// The first attempt, if the release workflow does more than to call the backend. `machine` is the minor version of the machine's Python.
+///
+/// Another Python rarely changes a pure wheel, so the workflow's is downloaded only after a command has failed.
 pub(super) fn hinted_attempt(tried: &[Tried<Attempt>], target: Target, source: &Source, machine: Option<u64>) -> Option<Attempt> {
-    let [Tried { attempt: Attempt { toolchain: Toolchain::AsPublished, .. }, outcome, cause, .. }] = tried else { return None };
-    let is_failed = match outcome {
-        Outcome::Different { .. } => false,
-        Outcome::BuildFailed { phase: Phase::Fetch | Phase::Build, .. } if *cause != Some(Cause::Stopped) => true,
+    let has_other_python = source.hints.python.is_some_and(|minor| Some(minor) != machine);
+    let toolchain = match tried {
+        [] => source.hints.has_more(&source.manifest.text).then_some(Toolchain::OfWorkflow)?,
+        [Tried { cause: Some(Cause::ExitCode), .. }] if has_other_python => Toolchain::OfWorkflowWithPython,
         _ => return None,
-    };
-    // Another Python rarely changes a pure wheel, but tools and scripts may need it to run at all.
-    let toolchain = if is_failed && *cause == Some(Cause::ExitCode) && source.hints.python.is_some_and(|minor| Some(minor) != machine) {
-        Toolchain::OfWorkflowWithPython
-    } else {
-        source.hints.has_more(&source.manifest.text).then_some(Toolchain::OfWorkflow)?
     };
     let is_through = target == Target::Wheel && source.hints.is_through_source;
     Some(Attempt { route: if is_through { Route::ThroughSourceDistribution } else { Route::Direct }, toolchain })
@@ -62,7 +57,7 @@ pub(super) fn hinted_attempt(tried: &[Tried<Attempt>], target: Target, source: &
 pub(super) fn next_attempt(tried: &[Tried<Attempt>], release: &Release<Facts>, kind: SourceKind) -> Option<Attempt> {
     let direct = |toolchain| Some(Attempt { route: Route::Direct, toolchain });
     let first = if release.way.newest_tools { Toolchain::Ordered } else { Toolchain::AsPublished };
-    if tried.iter().any(|tried| is_hinted(tried) && matches!(tried.outcome, Outcome::Equivalent { .. })) {
+    if tried.iter().any(|tried| is_hinted(tried) && tried.outcome.reproduces() && tried.outcome.level() != Some(Level::Manifest)) {
         return None;
     }
     let Some(Tried { attempt: last, outcome, cause, is_toolless }) = tried.iter().rfind(|tried| !is_hinted(tried)) else {

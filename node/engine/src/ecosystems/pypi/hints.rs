@@ -5,8 +5,10 @@
 use std::path::{Path, PathBuf};
 
 use crate::ecosystem::{WORKFLOW_COMMANDS, WORKFLOW_VARIABLES, assist};
-use crate::ecosystems::pypi::plan::{BuildPlan, Toolchain, checked_requirement, requirement};
+use crate::ecosystems::pypi::plan::{Toolchain, checked_requirement, requirement};
 use crate::ecosystems::pypi::release::Target;
+use crate::executor::subject::Plan;
+use crate::recipe::{self, Directory, Install};
 use crate::workflow::{Command, Job, Publication, Step, Tool, Variables, Work};
 
 /// Most scripts that run before a build, and most requirements for them.
@@ -29,7 +31,7 @@ const TAG_EXPRESSIONS: [&str; 2] = ["${{ github.ref_name }}", "${{ github.event.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Hints {
     variables: Variables,
-    scripts: Vec<Script>,
+    scripts: Vec<recipe::Command>,
     /// Projects that the job installs for its scripts.
     requirements: Vec<String>,
     /// The minor version of Python 3 that the job sets up.
@@ -38,15 +40,10 @@ pub struct Hints {
     pub is_through_source: bool,
 }
 
-/// Commands of the workflow that run before the build.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Script {
-    /// The text for bash.
-    pub text: String,
-    /// The folder in which it starts, relative to the tree.
-    pub folder: PathBuf,
-    /// Its variables.
-    pub variables: Variables,
+/// Returns a command that prepares the tree. It was written for a machine with a network and more tools, so each of its lines may fail.
+pub(super) fn preparing(text: &str, folder: &Path, variables: &Variables) -> recipe::Command {
+    let run = if text.trim().contains('\n') { format!("set +e\n{text}") } else { text.to_owned() };
+    recipe::Command { run, directory: Directory::of(folder), env: variables.clone(), optional: true, ..recipe::Command::default() }
 }
 
 impl Hints {
@@ -91,22 +88,23 @@ impl Hints {
     }
 
     /// Adds the hints of an attempt to its plan. Every attempt gets the variables that switch something in a manifest.
-    pub fn apply(&self, plan: &mut BuildPlan, toolchain: Toolchain, manifests: &str) {
+    pub(super) fn apply(&self, plan: &mut Plan, toolchain: Toolchain, manifests: &str) {
         let is_all = matches!(toolchain, Toolchain::OfWorkflow | Toolchain::OfWorkflowWithPython);
         let mut add = |name, mut value: String, reason| {
             crate::build_dir::clip(&mut value, ASSIST_BYTES_MAX);
             plan.assists.extend((!value.is_empty()).then(|| assist(name, &value.replace(char::is_control, " "), reason)));
         };
         let mut variables = self.variables.clone();
-        variables.retain(|name, value| (is_all || is_switch(name, value, manifests)) && !plan.variables.contains_key(name));
+        variables.retain(|name, value| (is_all || is_switch(name, value, manifests)) && !plan.recipe.env.contains_key(name));
         let pairs: Vec<_> = variables.iter().map(|(name, value)| format!("{name}={value}")).collect();
         add(WORKFLOW_VARIABLES, pairs.join(" "), "the release workflow of the commit sets these variables for its build");
-        plan.variables.extend(variables);
+        plan.recipe.env.extend(variables);
         if is_all {
-            let texts: Vec<_> = self.scripts.iter().map(|script| script.text.trim()).collect();
+            let texts: Vec<_> = self.scripts.iter().map(|script| script.run.trim_start_matches("set +e").trim()).collect();
             add(WORKFLOW_COMMANDS, texts.join("; "), "the release workflow of the commit runs these commands before its build");
-            plan.scripts.clone_from(&self.scripts);
-            plan.build.requires.extend(self.requirements.iter().cloned());
+            plan.recipe.build.clone_from(&self.scripts);
+            plan.recipe.source.github_variables = !self.scripts.is_empty();
+            plan.recipe.install.extend((!self.requirements.is_empty()).then(|| Install::Pip { requirements: self.requirements.clone() }));
         }
     }
 }
@@ -141,17 +139,17 @@ fn is_build_script(command: &Command) -> bool {
 }
 
 /// The scripts for the `earlier` commands of a step: the whole step if it can run as it is, else single commands.
-fn scripts_of(step: &Step, earlier: &[&Command]) -> Vec<Script> {
+fn scripts_of(step: &Step, earlier: &[&Command]) -> Vec<recipe::Command> {
     let Work::Run { script, shell, folder, commands } = &step.work else { return Vec::new() };
     let is_bash = shell.as_deref().is_none_or(|shell| shell.starts_with("bash") || shell == "sh");
-    let preparing: Vec<_> = earlier.iter().filter(|command| is_bash && prepares(command)).collect();
+    let wanted: Vec<_> = earlier.iter().filter(|command| is_bash && prepares(command)).collect();
     let runnable = |text: &str, folder: &PathBuf, variables: &Variables| {
         let text = TAG_EXPRESSIONS.iter().fold(text.replace("uv run ", ""), |text, tag| text.replace(tag, "${GITHUB_REF_NAME}"));
-        (!text.contains("${{") && !text.contains('\0')).then(|| Script { text, folder: folder.clone(), variables: variables.clone() })
+        (!text.contains("${{") && !text.contains('\0')).then(|| preparing(&text, folder, variables))
     };
     match script {
-        Some(text) if !preparing.is_empty() && earlier.len() == commands.len() => Vec::from_iter(runnable(text, folder, &step.variables)),
-        _ => preparing.iter().filter_map(|command| runnable(&command.text, &command.folder, &command.variables)).collect(),
+        Some(text) if !wanted.is_empty() && earlier.len() == commands.len() => Vec::from_iter(runnable(text, folder, &step.variables)),
+        _ => wanted.iter().filter_map(|command| runnable(&command.text, &command.folder, &command.variables)).collect(),
     }
 }
 
@@ -211,7 +209,7 @@ mod tests {
             "run: uv run python stamp.py ${{ github.ref_name }}; make ${{ secrets.X }}; python -m build; rm -r src",
         ];
         let found = hints(&steps, Target::Wheel, "");
-        let texts: Vec<_> = found.scripts.iter().map(|script| script.text.as_str()).collect();
+        let texts: Vec<_> = found.scripts.iter().map(|script| script.run.as_str()).collect();
         assert_eq!(texts, ["cat a | sed s/a/b/ > b", "python stamp.py ${GITHUB_REF_NAME}"]);
         assert_eq!((found.requirements, found.python, found.is_through_source), (vec!["babel>=2".to_owned()], Some(13), true));
         assert!(!hints(&[steps[1], steps[2], "run: uv build"], Target::Wheel, "").has_more(""));

@@ -21,10 +21,10 @@ use quorate_registries::cache::Cache;
 use tokio::sync::Mutex;
 
 use super::hints::Hints;
-use super::plan::BuildPlan;
 use crate::build_dir::{BuildDir, BuildError, Failure, OUT, System, Task};
 use crate::ecosystem::{BUILD_IMAGE, Context, assist, tool};
 use crate::environment::{Image, Platform, Python, Surroundings};
+use crate::executor::subject::Plan;
 use crate::proxy::describe;
 use crate::rebuild::{Built, blocking, store};
 use crate::sandbox::{Exit, Mode, Network};
@@ -135,16 +135,16 @@ fn shell(script: &str, name: &str, arguments: &[String]) -> Task {
     Task { argv, variables: BTreeMap::new(), network: Network::None, folders: Vec::new(), tools: Mode::ReadOnly }
 }
 
-/// The published wheel, and the plan for its rebuild.
+/// The published wheel, and the variables of its rebuild.
 pub(super) struct Wanted<'a> {
     pub(super) name: &'a FileName,
     pub(super) path: PathBuf,
-    pub(super) plan: &'a BuildPlan,
+    pub(super) variables: BTreeMap<String, String>,
 }
 
 impl Builder {
     /// Makes a plan one for this image, with the release's settings.
-    pub(super) fn apply(self, plan: &mut BuildPlan) {
+    pub(super) fn apply(&self, plan: &mut Plan) {
         let origin = match &self.pin {
             Some(pin) => format!("{}, which the release workflow pins", pin.image.whole()),
             None => "the image that the operator has for its platform".to_owned(),
@@ -154,7 +154,6 @@ impl Builder {
         if let Some(setup) = &self.setup {
             setup.apply(plan);
         }
-        plan.builder = Some(self);
     }
 
     /// The image as tools of a result, by which `quorate affected` finds it. A registry may show the digest of its index instead.
@@ -176,7 +175,7 @@ impl Builder {
     /// Repairs a built wheel. Fails if it shows that the image is not the publisher's, because its differences would prove nothing.
     pub(super) async fn finish(&self, built: Built, wanted: Wanted<'_>, build_dir: &BuildDir, cache: &Cache) -> Result<Built, BuildError> {
         let built = match self.repair_of(&built.name) {
-            Some(task) => self.repair(built, with_variables(task, wanted.plan), build_dir, cache).await?,
+            Some(task) => self.repair(built, Task { variables: wanted.variables, ..task }, build_dir, cache).await?,
             None => built,
         };
         let failed = |summary: String| Failure { violations: built.violations.clone(), ..Failure::found(Phase::Build, summary) };
@@ -222,9 +221,4 @@ impl Builder {
         let repair = assist("auditwheel", &self.platform.to_string(), "the published wheel has this platform tag, which auditwheel gives");
         Ok(Built { assists: [built.assists, vec![repair]].concat(), ..repaired })
     }
-}
-
-fn with_variables(task: Task, plan: &BuildPlan) -> Task {
-    let epoch = ("SOURCE_DATE_EPOCH".to_owned(), plan.epoch.to_string());
-    Task { variables: plan.variables.clone().into_iter().chain([epoch]).collect(), ..task }
 }

@@ -8,101 +8,27 @@ pub mod generator;
 mod options;
 mod scm;
 
-use std::collections::BTreeMap;
 use std::fmt;
-use std::path::PathBuf;
-use std::str::FromStr as _;
 
 use pep440_rs::Version;
-use pep508_rs::{Requirement, VerbatimUrl, VersionOrUrl};
 use quorate_inspect::definition::{Field, Settings};
 use quorate_inspect::git::repository::adopt::Head;
-use quorate_inspect::git::repository::remote::Depth;
 use quorate_inspect::registry::pypi::manifest::{BuildSystem, Manifest};
 use quorate_inspect::source::LaidOut;
+use quorate_proto::Timestamp;
 use quorate_proto::result::{Assist, SourceKind};
-use quorate_proto::{Digest, Timestamp};
 
 use crate::ecosystem::assist;
-use crate::ecosystems::pypi::hints::Script;
-use crate::ecosystems::pypi::image::Builder;
-use crate::ecosystems::pypi::release::{Metadata, Names, Target};
-use crate::environment::Python;
+use crate::ecosystems::pypi::release::{Metadata, Target};
+pub use crate::executor::python::requirement::{PlanError, REQUIREMENTS_MAX, checked_requirement, requirement};
+use crate::executor::subject::{Plan, Taken, UploadValue};
+pub use crate::recipe::Route;
+use crate::recipe::{Directory, Git, Output, PythonBuild, Recipe, RegistryDate, ToolName};
 pub use generator::{Generator, Pin};
 
-/// Limits for build requirements. All of them together must fit in one command line.
-pub const REQUIREMENTS_MAX: usize = 128;
-const REQUIREMENT_BYTES_MAX: usize = 1000;
 /// Limits for a backend: length of its object path and of each folder, and the number of folders.
 const BACKEND_BYTES_MAX: usize = 300;
 const BACKEND_PATHS_MAX: usize = 16;
-
-/// Everything that building one candidate needs.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct BuildPlan {
-    /// The interpreter. Its path is the same inside and outside of the sandbox.
-    pub python: Python,
-    /// The kind of file to build.
-    pub target: Target,
-    /// The way from the source to that file.
-    pub route: Route,
-    /// The folder of the package inside the source tree.
-    pub folder: PathBuf,
-    /// The backend and its requirements, each a valid PEP 508 text.
-    pub build: BuildSystem,
-    /// Fixed versions of build tools, as PEP 508 texts.
-    pub constraints: Vec<String>,
-    /// Registries are shown as they were before this time.
-    pub cutoff: Option<Timestamp>,
-    /// The value of `SOURCE_DATE_EPOCH`.
-    pub epoch: i64,
-    /// The `config_settings` for the backend's hooks.
-    pub settings: BTreeMap<String, Vec<String>>,
-    /// Additional environment variables.
-    pub variables: BTreeMap<String, String>,
-    /// Settings that the source does not name.
-    pub assists: Vec<Assist>,
-    /// The commit to check out in the tree, if it comes from a repository.
-    pub head: Option<Head>,
-    /// Names in the published file that the built file must take over.
-    pub names: Names,
-    /// Whether the build gets a setuptools that needs names which Python has removed.
-    pub is_old: bool,
-    /// The digest of the interpreter's files, if it was downloaded.
-    pub python_digest: Option<Digest>,
-    /// Commands of the release workflow that run before the build.
-    pub scripts: Vec<Script>,
-    /// Data files of the tree that are compressed before the build.
-    pub compressed: Vec<PathBuf>,
-    /// The image in which a compiled wheel is built.
-    pub(super) builder: Option<Builder>,
-}
-
-/// The way from the source to the published kind of file.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Route {
-    /// Builds it from the source.
-    Direct,
-    /// Builds a source distribution first, and the wheel from that. Common front ends do the same.
-    ThroughSourceDistribution,
-    /// Builds a source distribution into the folder `dist` of the source, like common front ends. setuptools may then list
-    /// `dist` as a package.
-    IntoDist,
-    /// Builds a source distribution with flit's own command. It packs all files in git, and flit's backend does not.
-    FlitCommand,
-}
-
-impl Route {
-    /// Its name in provenance.
-    pub fn name(self) -> &'static str {
-        match self {
-            Self::Direct => "direct",
-            Self::ThroughSourceDistribution => "through-source-distribution",
-            Self::IntoDist => "into-dist",
-            Self::FlitCommand => "flit-command",
-        }
-    }
-}
 
 /// Selects the versions of the build tools.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -174,46 +100,14 @@ pub struct Basis<'a> {
     pub source_kind: SourceKind,
     /// The unpacked source.
     pub laid_out: &'a LaidOut<Manifest>,
-    /// The interpreter.
-    pub python: &'a Python,
+    /// The version of Python, such as `3.12`.
+    pub python: &'a str,
     /// The source's commit and tag, if it comes from a repository.
     pub head: Option<&'a Head>,
 }
 
-/// Reasons why a source cannot be planned for.
-#[derive(Debug, PartialEq, Eq, thiserror::Error)]
-pub enum PlanError {
-    /// A build requirement that is not valid.
-    #[error("build requirement {text:?} is not valid")]
-    Requirement {
-        /// The text.
-        text: String,
-    },
-    /// A build requirement that is an address. Only registries can be reached.
-    #[error("build requirement {text:?} is an address, and only packages from a registry can be installed")]
-    AddressedRequirement {
-        /// The text.
-        text: String,
-    },
-    /// Too many build requirements.
-    #[error("the source has {got} build requirements; the limit is {REQUIREMENTS_MAX}")]
-    Requirements {
-        /// The number of requirements.
-        got: usize,
-    },
-    /// A backend that runs cargo.
-    #[error("the build needs Rust and the project's crates, which this node does not give to Python builds")]
-    Rust,
-    /// A backend that is not a Python object path, or that has invalid folders.
-    #[error("build backend {text:?} is not valid")]
-    Backend {
-        /// The text.
-        text: String,
-    },
-}
-
 /// Plans one attempt.
-pub fn plan(basis: &Basis<'_>, attempt: Attempt) -> Result<BuildPlan, PlanError> {
+pub(crate) fn plan(basis: &Basis<'_>, attempt: Attempt) -> Result<Plan, PlanError> {
     let mut assists = Vec::new();
     let generator = basis.facts.generator.as_deref().and_then(Generator::parse);
     let build = match attempt.route {
@@ -245,47 +139,39 @@ pub fn plan(basis: &Basis<'_>, attempt: Attempt) -> Result<BuildPlan, PlanError>
         let reason = "the published metadata lists this folder as a package; setuptools does that if the folder exists before the build";
         assists.push(assist("dist-folder", "dist", reason));
     }
-    let epoch = match basis.settings.get(&Field::Epoch).and_then(|text| text.parse().ok()) {
-        Some(epoch) => epoch,
-        None => epoch(basis, &mut assists),
-    };
-    let settings = options::settings(basis, &build, &mut assists);
-    Ok(BuildPlan {
-        python: basis.python.clone(),
-        target: basis.target,
+    let is_free = |pin: &&Pin| !self_built(pin) && !basis.settings.contains_key(&Field::Tool(pin.project.clone()));
+    let constraints = pins.iter().filter(is_free).map(ToString::to_string).chain(tools_set(basis.settings));
+    let mut recipe = Recipe::new(Output::Python(PythonBuild {
+        directory: Directory::of(&basis.laid_out.folder),
+        constraints: constraints.map(|pin| checked_requirement(&pin)).collect::<Result<_, _>>()?,
+        settings: options::settings(basis, &build, &mut assists),
+        backend: build.backend,
+        backend_path: build.backend_path,
+        requires: build.requires,
         route: attempt.route,
-        folder: basis.laid_out.folder.clone(),
-        constraints: pins
-            .iter()
-            .filter(|pin| !self_built(pin) && !basis.settings.contains_key(&Field::Tool(pin.project.clone())))
-            .map(ToString::to_string)
-            .chain(tools_set(basis.settings))
-            .map(|pin| checked_requirement(&pin))
-            .collect::<Result<_, _>>()?,
-        build,
-        cutoff,
-        epoch,
-        settings,
-        variables: scm::variables(basis, &mut assists).into_iter().chain(variables_set(basis.settings)).collect(),
-        assists,
-        head: basis.head.map(|head| Head { depth: depth(basis), ..head.clone() }),
-        names: basis.facts.names.checked(basis.package, basis.version),
-        is_old,
-        python_digest: None,
-        scripts: Vec::new(),
-        compressed: Vec::new(),
-        builder: None,
-    })
+        old_setuptools: is_old,
+    }));
+    recipe.registry_as_of = match cutoff {
+        _ if cutoff == basis.uploaded_at => RegistryDate::Release,
+        Some(time) => RegistryDate::At(time),
+        None => RegistryDate::Today,
+    };
+    // pbr writes a change log and a list of authors from the history.
+    recipe.source.git = if uses(basis, &[PBR]) { Git::History } else { Git::Commit };
+    recipe.tools.insert(ToolName::Python, basis.python.to_owned());
+    recipe.env.extend(variables_set(basis.settings));
+    Ok(Plan::new(recipe, assists, values_of_upload(basis)))
 }
 
-impl BuildPlan {
-    /// The settings that a build definition could have set to the same values.
-    pub fn inferred(&self) -> Settings {
-        let pins = self.constraints.iter().filter_map(|text| text.split_once("=="));
-        let tools = pins.map(|(name, version)| (Field::Tool(name.trim().to_owned()), version.trim().to_owned()));
-        let variables = self.variables.iter().map(|(name, value)| (Field::Variable(name.clone()), value.clone()));
-        tools.chain(variables).chain([(Field::Epoch, self.epoch.to_string())]).collect()
-    }
+/// Returns the time, the version and the names that the build takes from the upload.
+fn values_of_upload(basis: &Basis<'_>) -> Vec<Taken> {
+    let (mut of_time, mut of_version) = (Vec::new(), Vec::new());
+    let defined = basis.settings.get(&Field::Epoch).and_then(|text| text.parse().ok());
+    let time = UploadValue::Time(defined.unwrap_or_else(|| epoch(basis, &mut of_time))).with(of_time);
+    let variables = Some(scm::variables(basis, &mut of_version)).filter(|variables| !variables.is_empty());
+    let version = variables.map(|variables| UploadValue::VersionVariables(variables).with(of_version));
+    let names = UploadValue::PythonNames(basis.facts.names.checked(basis.package, basis.version)).with([]);
+    [time, names].into_iter().chain(version).collect()
 }
 
 fn tools_set(settings: &Settings) -> impl Iterator<Item = String> + '_ {
@@ -300,23 +186,6 @@ fn variables_set(settings: &Settings) -> impl Iterator<Item = (String, String)> 
         Field::Variable(name) => Some((name.clone(), value.clone())),
         _ => None,
     })
-}
-
-/// Parses a requirement; `None` if it is not valid.
-pub fn requirement(text: &str) -> Option<Requirement<VerbatimUrl>> {
-    // The parser recurses on markers and cuts text by characters instead of bytes. Long or non-ASCII text could crash it.
-    let is_plain = text.len() <= REQUIREMENT_BYTES_MAX && text.bytes().all(|byte| (b' '..=b'~').contains(&byte));
-    Requirement::from_str(Some(text).filter(|text| is_plain && has_whole_names(text))?).ok()
-}
-
-/// Whether names and extras end in a letter or digit. The parser panics if they do not.
-fn has_whole_names(text: &str) -> bool {
-    let is_part = |c: char| c.is_ascii_alphanumeric() || ".-_".contains(c);
-    let rest = text.trim_start().trim_start_matches(is_part);
-    let name = text.trim_start().strip_suffix(rest).unwrap_or_default();
-    let extras = rest.trim_start().strip_prefix('[').map_or("", |rest| rest.split(']').next().unwrap_or_default());
-    let words = extras.split(|c: char| c == ',' || c.is_whitespace());
-    words.chain([name]).all(|word| !word.ends_with(['.', '-', '_']))
 }
 
 /// The source's own build system, unless another backend clearly made the published file.
@@ -369,15 +238,6 @@ fn checked(build: BuildSystem) -> Result<BuildSystem, PlanError> {
     Ok(BuildSystem { requires, ..build })
 }
 
-/// Parses a requirement and writes it in its standard form. Other text is refused, because pip could read it as an option.
-pub fn checked_requirement(text: &str) -> Result<String, PlanError> {
-    let parsed = requirement(text).ok_or_else(|| PlanError::Requirement { text: text.chars().take(200).collect() })?;
-    if matches!(parsed.version_or_url, Some(VersionOrUrl::Url(_))) {
-        return Err(PlanError::AddressedRequirement { text: text.chars().take(200).collect() });
-    }
-    Ok(parsed.to_string())
-}
-
 /// Chooses `SOURCE_DATE_EPOCH`: the single time in the published file, else the source's time, else the upload time.
 fn epoch(basis: &Basis<'_>, assists: &mut Vec<Assist>) -> i64 {
     let own = basis.laid_out.time;
@@ -393,11 +253,6 @@ fn epoch(basis: &Basis<'_>, assists: &mut Vec<Assist>) -> i64 {
 
 /// 1980-01-01, the earliest time that a zip file can store.
 const ZIP_BEGIN: i64 = 315_532_800;
-
-/// How much git history the build needs. pbr writes a change log and a list of authors from it.
-fn depth(basis: &Basis<'_>) -> Depth {
-    if uses(basis, &[PBR]) { Depth::History } else { Depth::Tips }
-}
 
 fn uses(basis: &Basis<'_>, words: &[&str]) -> bool {
     words.iter().any(|word| basis.laid_out.manifest.text.contains(word))

@@ -27,10 +27,10 @@ use crate::build_dir::Failure;
 use crate::ecosystems::npm::bundle::{Bundle, BundleRequest};
 use crate::finding::Finding;
 use crate::pipeline::compared::offer_checks;
-use crate::pipeline::fallback::Trial;
 use crate::pipeline::record::{Record, bare};
+use crate::pipeline::stored::WaitingMatch;
+use crate::pipeline::trial::Trial;
 use crate::pipeline::uncounted::{self, Doubt};
-use crate::pipeline::waiting::WaitingMatch;
 use crate::pipeline::{Engine, Job, Progress, RebuildError, Step, now};
 use crate::rebuild::Built;
 use comparison::BundleComparison;
@@ -52,13 +52,6 @@ struct ActionRoute<'a> {
 struct Rebuilt {
     bundle: Arc<Bundle>,
     comparison: BundleComparison,
-}
-
-/// Whether a build may be the one that another action of the same commit has had.
-#[derive(Clone, Copy)]
-enum Sharing {
-    Allowed,
-    Forbidden,
 }
 
 impl Engine {
@@ -127,7 +120,7 @@ impl Engine {
     }
 
     /// Builds the generated files of a release, and compares them with its commit.
-    async fn rebuild_bundle(&self, release: &ActionRelease, sharing: Sharing) -> Result<Result<Rebuilt, Failure>, RebuildError> {
+    async fn rebuild_bundle(&self, release: &ActionRelease) -> Result<Result<Rebuilt, Failure>, RebuildError> {
         let candidate = self.inspector.action_source(release).await?;
         let committed: BTreeMap<_, _> = release.entries.iter().map(|entry| (entry.path.clone(), entry.id.clone())).collect();
         let generated: BTreeSet<_> = release.code.generated.iter().map(|entry| entry.path.clone()).collect();
@@ -135,11 +128,7 @@ impl Engine {
         let others = runs.filter(|path| !generated.contains(*path) && !MANIFEST_NAMES.contains(&file_name(path))).cloned().collect();
         let directory = release.name.path();
         let request = BundleRequest { candidate: &candidate, directory, committed: &committed, generated: &generated, others: &others };
-        let built = match sharing {
-            Sharing::Allowed => Box::pin(self.npm.bundle(&request)).await,
-            Sharing::Forbidden => Box::pin(self.npm.fresh_bundle(&request)).await,
-        };
-        match built {
+        match Box::pin(self.npm.bundle(&request)).await {
             Ok(bundle) => Ok(Ok(Rebuilt { comparison: BundleComparison::of(release, &bundle).await?, bundle })),
             Err(error) => RebuildError::unless_failure(error).map(Err),
         }
@@ -255,7 +244,7 @@ impl<'a> ActionRoute<'a> {
     }
 
     fn waiting_match(&self) -> WaitingMatch<'a> {
-        WaitingMatch::of(self.engine.cache(), &self.subject, std::slice::from_ref(&self.release.candidate))
+        WaitingMatch::of(self.engine.cache(), &self.subject, None, std::slice::from_ref(&self.release.candidate))
     }
 
     /// Builds the release for the first time. Returns the weight of its differences, if it has any.
@@ -265,7 +254,7 @@ impl<'a> ActionRoute<'a> {
             return Ok(None);
         }
         self.progress.step(Step::Build, &format!("{}@{}", self.release.name, self.release.version));
-        match self.engine.rebuild_bundle(&self.release, Sharing::Allowed).await? {
+        match self.engine.rebuild_bundle(&self.release).await? {
             Ok(rebuilt) => self.take(rebuilt, record)?,
             Err(failure) => self.keep(trial_of(&self.release).failed(failure), record),
         }

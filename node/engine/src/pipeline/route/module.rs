@@ -7,8 +7,9 @@ use super::{Routed, withhold};
 use crate::ecosystem::assist;
 use crate::ecosystems::go_modules::Modules;
 use crate::finding::Finding;
-use crate::pipeline::fallback::{Target, Trial};
+use crate::pipeline::fallback::Target;
 use crate::pipeline::record::Record;
+use crate::pipeline::trial::Trial;
 use crate::pipeline::{Engine, RebuildError, Step, now};
 use crate::rebuild::Built;
 

@@ -8,10 +8,12 @@ mod counting;
 mod git_history;
 mod predecessor;
 pub(super) mod programs;
+mod recipe;
 mod second;
 mod shortfall;
 
 use std::path::Path;
+use std::sync::Arc;
 
 use futures::FutureExt as _;
 use quorate_inspect::comparison::SourceComparison;
@@ -34,8 +36,9 @@ use crate::ecosystem::{Equipment, PackageEcosystem};
 use crate::finding::Finding;
 use crate::pipeline::compared::offer_checks;
 use crate::pipeline::fallback::{Approach, Searched, Sources, Target};
+use crate::pipeline::recipes::Supplied;
 use crate::pipeline::record::Record;
-use crate::pipeline::waiting::WaitingMatch;
+use crate::pipeline::stored::WaitingMatch;
 use crate::pipeline::{Engine, Job, RebuildError, Step};
 use control::Weighed;
 use programs::{OtherPrograms, Programs};
@@ -52,6 +55,8 @@ struct PackageRoute<'a, E: PackageEcosystem> {
     built: Option<Finding>,
     /// How the first rebuild was made. `None` if there was none, or if its finding is a match of an earlier job.
     approach: Option<Approach<E::Attempt>>,
+    /// The written recipe of the rebuild. Its control and its further builds follow it too.
+    recipe: Option<Arc<Supplied>>,
     /// The rebuilt file, if it differs.
     rebuilt: Option<Contents>,
     /// What its build lacked.
@@ -176,6 +181,7 @@ impl<'a, E: PackageEcosystem> PackageRoute<'a, E> {
             rebuild: None,
             built: None,
             approach: None,
+            recipe: target.recipe.cloned(),
             rebuilt: None,
             shortfall: None,
             git_history: None,
@@ -186,7 +192,7 @@ impl<'a, E: PackageEcosystem> PackageRoute<'a, E> {
     }
 
     fn waiting_match(&self) -> WaitingMatch<'a> {
-        WaitingMatch::of(self.engine.cache(), self.target.release, &self.comparison.located.candidates)
+        WaitingMatch::of(self.engine.cache(), self.target.release, self.target.recipe.map(Arc::as_ref), &self.comparison.located.candidates)
     }
 
     /// Compiles the file's Go programs if it consists of such, and otherwise builds it as its ecosystem does.
@@ -235,7 +241,10 @@ impl<'a, E: PackageEcosystem> PackageRoute<'a, E> {
             Fallback::SignedArchive => &[SourceKind::SourceArchive],
             Fallback::Any => &[SourceKind::SourceArchive, SourceKind::SourceDistribution],
         };
-        let Searched { finding, approach } = self.engine.search(self.target, Sources { first: Some(first), fallbacks }, record).await?;
+        let Searched { finding, approach } = Box::pin(self.search(Sources { first: Some(first), fallbacks }, record)).await?;
+        if let Some(source) = finding.source.as_ref().filter(|source| source.kind == SourceKind::Git) {
+            self.stored_control(self.target.release, source).await?.keep(&finding);
+        }
         self.approach = approach;
         Ok(finding)
     }

@@ -1,6 +1,7 @@
 //! Holds npm releases against their repository and their predecessors: hijacked ones, and honest ones that look alike.
 
 mod counting;
+mod recipes;
 mod republished;
 mod track;
 

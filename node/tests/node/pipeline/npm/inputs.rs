@@ -32,7 +32,7 @@ async fn finding_of(engine: &Engine) -> Finding {
     engine.rebuild(&Job::of("pkg:npm/demo@1.0.0".parse().unwrap()), &Silent).await.unwrap()
 }
 
-fn node(release: &Release, arguments: &[&str]) -> tokio::process::Command {
+pub(super) fn node(release: &Release, arguments: &[&str]) -> tokio::process::Command {
     let folder = release.bench.folder.path();
     let mut node = tokio::process::Command::new(env!("CARGO_BIN_EXE_quorate-node"));
     node.args(arguments).args(["--machine-toolchains", "--no-debian", "--cache-dir=cache"]).current_dir(folder);

@@ -192,11 +192,14 @@ async fn the_files_of_a_release_share_a_build_cache_and_a_second_build_has_its_o
     let registry = registry(listed.collect(), &Counted::default()).await;
     project.bench.config.registries = [("npm".to_owned(), registry), ("go".to_owned(), project.proxy.clone())].into();
     let engine = Engine::new(project.bench.config.clone()).unwrap();
-    for (name, caches) in [(programs[0].0, 1), (programs[1].0, 1), (programs[0].0, 2)] {
+    for (name, is_shared) in [(programs[0].0, false), (programs[1].0, true), (programs[0].0, false)] {
+        let started = std::time::SystemTime::now();
         let finding = engine.rebuild(&Job::of(format!("pkg:npm/{name}@1.0.0").parse().unwrap()), &Silent).await.unwrap();
         assert_eq!(answer(&finding), "reproduced", "{:?}", finding.outcome);
         let kept = std::fs::read_dir(&project.bench.config.work_dir).unwrap().flatten();
-        assert_eq!(kept.filter(|folder| folder.path().join("tools/cache").exists()).count(), caches, "{name}");
+        // Go writes this file when it begins a cache. A replaced cache may not be deleted yet, so the newest one counts.
+        let begun = kept.filter_map(|folder| folder.path().join("tools/cache/README").metadata().and_then(|file| file.modified()).ok());
+        assert_eq!(begun.max().unwrap() < started, is_shared, "{name}");
     }
 }
 

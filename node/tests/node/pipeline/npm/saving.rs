@@ -25,8 +25,7 @@ async fn a_linter_is_left_out_and_runs_before_a_difference_counts() {
     assert_eq!(judged(&honest, "skipped-checks"), (true, true), "{:?}", honest.outcome);
     assert_eq!(fetched(&honest), ["pkg:npm/helper@1.0.0"]);
     let changed = rebuilt_from(&source, &[source[0], ("dist/index.js", TAMPERED)], tools()).await.unwrap();
-    assert!(differs(&changed) && assists(&changed).is_empty(), "{:?} {:?}", changed.outcome, changed.assists);
-    assert_eq!(fetched(&changed), ["pkg:npm/eslint@1.0.0", "pkg:npm/helper@1.0.0"]);
+    assert!(differs(&changed) && changed.attempts.iter().all(|attempt| attempt["result"] == "different"), "{:?}", changed.attempts);
     assert_eq!(attempts(&changed), ["as-of-publication effort=least", "as-of-publication"]);
 }
 
@@ -80,7 +79,7 @@ impl Workspace {
     /// The packages, each with its script and the sibling that it declares.
     const PACKAGES: [(&str, &str, Option<&str>); 8] = [
         ("first", Self::ALL, None),
-        ("second", Self::ALL, None),
+        ("second", Self::ALL, Some("first")),
         ("changed", Self::ALL, None),
         ("copy", Self::ALL, None),
         ("stubbed", "test -d dist || (mkdir dist && echo real > dist/index.js)", None),
@@ -158,7 +157,7 @@ async fn a_package_goes_on_from_the_build_with_which_its_own_begins() {
     assert_eq!(workspace.rebuild("first").await, (true, None));
     let finding = workspace.finding("later").await;
     let shared = finding.assists.iter().find(|assist| assist.name == "shared-build").unwrap();
-    assert!(finding.outcome.reproduces() && shared.reason.ends_with("first scripts (1)"), "{:?} {shared:?}", finding.outcome);
+    assert!(finding.outcome.reproduces() && shared.reason.contains("first commands (1)"), "{:?} {shared:?}", finding.outcome);
 }
 
 #[tokio::test]

@@ -5,7 +5,7 @@
 use std::path::PathBuf;
 
 use quorate_proto::version::Versions;
-use quorate_proto::{Digest, Purl};
+use quorate_proto::{Digest, PackageType, Purl};
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 
@@ -49,10 +49,13 @@ impl RecipeDefinition {
     pub(super) fn parse(path: PathBuf, text: &str, digest: Digest) -> Result<Self, String> {
         let RecipeText { package, versions, reason, recipe, .. } = serde_saphyr::from_str(text).map_err(|error| error.to_string())?;
         let package: Purl = package.parse().map_err(|error| format!("package: {error}"))?;
-        if package.version().is_some() || package.kind().is_none() {
-            return Err("package: name a package of a registry without a version, and write its versions under `versions`".to_owned());
+        let takes_recipe = matches!(package.kind(), Some(PackageType::Cargo | PackageType::Maven | PackageType::Npm | PackageType::Pypi));
+        if package.version().is_some() || !takes_recipe {
+            return Err("package: name a package of npm, PyPI, cargo or Maven without a version, and write its versions under `versions`"
+                .to_owned());
         }
-        let versions = versions.parse().map_err(|error| format!("versions: {error}"))?;
+        let has_number = versions.contains(|letter: char| letter.is_ascii_digit());
+        let versions = versions.parse().ok().filter(|_| has_number).ok_or("versions: write a version, or a range such as `>=1.2, <2`")?;
         let lines_before = text.lines().position(|line| line.starts_with("recipe:")).map_or(0, |place| place + 1);
         Ok(Self { path, package, versions, reason: super::checked_reason(&reason)?, recipe, lines_before, digest })
     }

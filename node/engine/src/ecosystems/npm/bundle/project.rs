@@ -10,8 +10,8 @@ use quorate_proto::result::Phase;
 use super::outputs::modules_directory;
 use crate::build_dir::{BuildError, Failure};
 use crate::ecosystems::npm::plan::bundling::BundleScripts;
-use crate::ecosystems::npm::plan::installer;
 use crate::ecosystems::npm::source::{self, MANIFEST_BYTES_MAX, Project};
+use crate::executor::toolchains::node::loose;
 use crate::proxy::describe;
 use crate::workflow::{self, Job, Tool};
 
@@ -74,5 +74,5 @@ fn node_of_runner(root: &Path, directory: &str) -> Option<u64> {
 }
 
 fn major_of(version: &str) -> Option<u64> {
-    Some(installer::loose(version.trim_start_matches('v'))?.major)
+    Some(loose(version.trim_start_matches('v'))?.major)
 }

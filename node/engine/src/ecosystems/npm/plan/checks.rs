@@ -48,6 +48,11 @@ pub(super) fn requirements(project: &Project, needed: &[String]) -> Vec<String> 
     left_out.cloned().collect::<BTreeSet<_>>().into_iter().collect()
 }
 
+/// Returns whether a command starts a checking program without letting it change files.
+pub(super) fn only_checks(command: &str) -> bool {
+    scripts::program(command).is_some_and(is_checking_program) && !command.split_whitespace().any(|word| WRITING.contains(&word))
+}
+
 pub(super) fn is_checking_program(program: &str) -> bool {
     PROGRAMS.split(' ').any(|known| known == program)
 }

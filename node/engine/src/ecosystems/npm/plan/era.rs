@@ -6,9 +6,11 @@
 
 use std::ops::RangeInclusive;
 
+use quorate_inspect::registry::npm::release::GzipHeader;
 use semver::Version;
 
-use crate::ecosystems::npm::release::GzipHeader;
+use crate::executor::toolchains::node::{NEWEST, version_text};
+use crate::recipe::{ToolName, ToolVersions};
 
 /// A version of node and a version of npm that work together.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -17,6 +19,13 @@ pub struct Pair {
     pub node: Version,
     /// The package manager.
     pub npm: Version,
+}
+
+impl Pair {
+    /// Returns its entries among the tools of a recipe.
+    pub(crate) fn versions(&self) -> ToolVersions {
+        [(ToolName::Node, version_text(&self.node)), (ToolName::Npm, version_text(&self.npm))].into()
+    }
 }
 
 /// A line of zlib in node. All versions of node in a line give the same compressed bytes.
@@ -72,8 +81,6 @@ const ERAS: [Era; 11] = [
     Era { since: 1_748_736_000, node: [24, 11, 0], npm: [11, 6, 1] }, // 2025-06
 ];
 
-/// A minor version that does not exist. The nearest older one is then the newest of its major version.
-pub const NEWEST: u64 = 999;
 /// The oldest pair that builds: earlier versions of npm have no `npm ci`.
 const OLDEST_BUILDER: Pair = Pair { node: Version::new(8, 17, 0), npm: Version::new(6, 14, 18) };
 /// The first major version of node that the old versions of npm here run on.

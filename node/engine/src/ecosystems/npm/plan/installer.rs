@@ -3,14 +3,14 @@
 use std::fmt;
 
 use quorate_proto::result::Assist;
-use quorate_registries::npm::packument::word;
 use semver::Version;
-use serde_json::Value;
 
-use super::era::{NEWEST, newest_of};
+use super::era::newest_of;
 use crate::ecosystem::assist;
-use crate::ecosystems::npm::source::Project;
-use crate::ecosystems::npm::source::lock::LockKind;
+use crate::ecosystems::npm::source::{Project, declared_in};
+use crate::executor::npm_lock::LockKind;
+use crate::executor::toolchains::node::{loose, version_text};
+use crate::recipe::{Install, NodeInstall, ToolName};
 use crate::workflow::Tool;
 
 /// Since when most publishers used each major version of pnpm, in Unix seconds.
@@ -47,6 +47,11 @@ impl Manager {
         version
     }
 
+    /// Returns its entry among the tools of a recipe.
+    pub(crate) fn tool(&self) -> (ToolName, String) {
+        (if matches!(self, Self::Pnpm(_)) { ToolName::Pnpm } else { ToolName::Yarn }, version_text(self.version()))
+    }
+
     /// Whether it is yarn 2 or later.
     pub fn is_berry(&self) -> bool {
         matches!(self, Self::Yarn(version) if version.major > 1)
@@ -55,10 +60,7 @@ impl Manager {
 
 impl fmt::Display for Manager {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self.version() {
-            version if version.minor == NEWEST => write!(f, "{} {}", self.name(), version.major),
-            version => write!(f, "{} {version}", self.name()),
-        }
+        write!(f, "{} {}", self.name(), version_text(self.version()))
     }
 }
 
@@ -68,7 +70,7 @@ pub fn own(project: &Project, date: Option<i64>) -> Option<Manager> {
     match project.lock.as_ref().map(|lock| (lock.kind, lock.format.as_str())) {
         Some((LockKind::Pnpm, _)) => Some(Manager::Pnpm(pnpm(project, date))),
         Some((LockKind::Yarn, format)) => Some(Manager::Yarn(declared(project, "yarn").unwrap_or_else(|| yarn_of(format)))),
-        Some((LockKind::Npm | LockKind::Shrinkwrap, _)) => None,
+        Some((LockKind::Npm | LockKind::Shrinkwrap | LockKind::Bun, _)) => None,
         None => is_for_pnpm().then(|| Manager::Pnpm(pnpm(project, date))),
     }
 }
@@ -108,24 +110,20 @@ fn declared(project: &Project, name: &str) -> Option<Version> {
     manifests.find_map(|manifest| loose(declared_in(manifest).filter(|(found, _)| *found == name)?.1))
 }
 
-/// The manager and the version in `"packageManager": "pnpm@8.14.0+sha256.…"` or in `devEngines`.
-pub fn declared_in(manifest: &Value) -> Option<(&str, &str)> {
-    let engine = &manifest["devEngines"]["packageManager"];
-    let in_engines = || Some((word(&engine["name"])?, word(&engine["version"])?));
-    word(&manifest["packageManager"]).and_then(|text| text.split_once('@')).or_else(in_engines)
-}
-
-/// Reads an exact version. A range such as `10`, `10.x` or `^10.1.0` stands for the newest of its major version.
-pub fn loose(text: &str) -> Option<Version> {
-    let major = || text.trim_start_matches(['^', '~', '>', '=']).split('.').next()?.parse().ok();
-    Version::parse(text.split('+').next()?).ok().or_else(|| major().map(newest_of))
+/// Returns the step by which a manager installs. `None` stands for npm.
+pub(crate) fn step(manager: Option<&Manager>, install: NodeInstall) -> Install {
+    match manager {
+        Some(Manager::Pnpm(_)) => Install::Pnpm(install),
+        Some(Manager::Yarn(_)) => Install::Yarn(install),
+        None => Install::Npm(install),
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::ecosystems::npm::source::lock::parse;
-    use serde_json::json;
+    use crate::executor::npm_lock::parse;
+    use serde_json::{Value, json};
 
     fn chosen(manifest: Value, lock: Option<(LockKind, &str)>) -> String {
         let project = Project { manifest, lock: lock.map(|(kind, text)| parse(kind, text.as_bytes())), ..Project::default() };

@@ -8,12 +8,13 @@
 
 use std::ops::RangeInclusive;
 
+use quorate_inspect::registry::npm::release::{Archive, GzipHeader};
 use quorate_registries::npm::packument::word;
 use semver::Version;
 
 use super::installer::{Manager, own, pnpm};
-use crate::ecosystems::npm::release::{Archive, GzipHeader};
 use crate::ecosystems::npm::source::{IGNORE_FILE, Project};
+use crate::recipe::{NodePack, Output};
 
 /// The tool that packs.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -28,6 +29,14 @@ pub enum Packer {
 }
 
 impl Packer {
+    pub(super) fn output(&self, step: NodePack) -> Output {
+        match self {
+            Self::Npm => Output::NpmPack(step),
+            Self::Pnpm(_) => Output::PnpmPack(step),
+            Self::Yarn(_) => Output::YarnPack(step),
+        }
+    }
+
     /// The tool, unless it is npm.
     pub fn manager(&self) -> Option<Manager> {
         match self {

@@ -10,8 +10,6 @@ use quorate_registries::npm::PackageName;
 use quorate_registries::npm::packument::{is_address, version, word};
 use serde_json::Value;
 
-use super::Work;
-use super::recipe::Chore;
 use crate::ecosystem::assist;
 use crate::ecosystems::npm::source::siblings::Sibling;
 
@@ -58,11 +56,6 @@ pub enum Owner {
     Workspace,
     /// The one of another package of the workspace, in this folder.
     Sibling(PathBuf),
-}
-
-/// Whether publishing runs a script that may make files.
-pub fn is_built(manifest: &Value) -> bool {
-    ["prepack", "prepare", "prepublish", "prepublishOnly", "build"].iter().any(|name| script(manifest, name).is_some_and(makes))
 }
 
 /// Chooses the scripts to run, in order. `missing` are published files that are not in the source.
@@ -255,9 +248,17 @@ pub(in crate::ecosystems::npm) fn starts_go(manifest: &Value, steps: &[Step]) ->
 }
 
 /// Whether the steps start cargo, or the release workflow does. Tools that only wrap it are not given it: they compile for long.
-pub(in crate::ecosystems::npm) fn starts_cargo(manifest: &Value, work: &Work) -> bool {
-    let of_workflow = work.recipe.iter().flat_map(|recipe| &recipe.chores).filter_map(Chore::script).flat_map(str::lines);
-    of_workflow.flat_map(commands).filter_map(program).chain(started(manifest, &work.steps)).any(|program| program == "cargo")
+pub(in crate::ecosystems::npm) fn starts_cargo<'a>(
+    manifest: &'a Value,
+    steps: &[Step],
+    of_workflow: impl Iterator<Item = &'a str>,
+) -> bool {
+    of_workflow
+        .flat_map(str::lines)
+        .flat_map(commands)
+        .filter_map(program)
+        .chain(started(manifest, steps))
+        .any(|program| program == "cargo")
 }
 
 /// The programs that the steps start.

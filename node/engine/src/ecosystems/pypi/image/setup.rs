@@ -3,7 +3,7 @@
 //! Of the published file only its tags count. SPEC: `docs/reference/build-images.md`.
 
 use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use pep440_rs::VersionSpecifiers;
 use quorate_proto::{Digest, PackageType};
@@ -14,8 +14,9 @@ use super::options::{Options, Unknown};
 use super::tags::Tags;
 use crate::build_dir::clip;
 use crate::ecosystem::{UNCERTAIN_SETTINGS, WORKFLOW_COMMANDS, WORKFLOW_VARIABLES, assist};
-use crate::ecosystems::pypi::hints::Script;
-use crate::ecosystems::pypi::plan::BuildPlan;
+use crate::ecosystems::pypi::hints::preparing;
+use crate::executor::subject::Plan;
+use crate::recipe::Output;
 use crate::workflow::{Texts, Variables, may_be_hint};
 
 /// Most variables or settings of the backend, the longest of them, and the longest command.
@@ -124,9 +125,9 @@ impl Setup {
     }
 
     /// Adds the settings to a plan. Those of a reviewed definition stay.
-    pub(super) fn apply(&self, plan: &mut BuildPlan) {
+    pub(super) fn apply(&self, plan: &mut Plan) {
         let mut variables = self.variables.clone();
-        variables.retain(|name, _| !plan.variables.contains_key(name));
+        variables.retain(|name, _| !plan.recipe.env.contains_key(name));
         let pairs: Vec<_> = variables.iter().map(|(name, value)| format!("{name}={value}")).collect();
         let settings: Vec<_> = self.settings.iter().map(|(name, values)| format!("{name}={}", values.join(","))).collect();
         let commands: Vec<_> = self.commands.iter().chain(&self.repair).map(String::as_str).collect();
@@ -138,12 +139,13 @@ impl Setup {
         ] {
             plan.assists.extend((!value.is_empty()).then(|| assist(name, &shortened(&value), reason)));
         }
-        plan.variables.extend(variables);
-        plan.variables.entry("CIBUILDWHEEL".to_owned()).or_insert_with(|| "1".to_owned());
-        plan.settings.extend(self.settings.clone());
-        let script = |text: &String| Script { text: text.clone(), folder: PathBuf::new(), variables: plan.variables.clone() };
-        let scripts: Vec<_> = self.commands.iter().map(script).collect();
-        plan.scripts.extend(scripts);
+        plan.recipe.env.extend(variables);
+        plan.recipe.env.entry("CIBUILDWHEEL".to_owned()).or_insert_with(|| "1".to_owned());
+        if let Output::Python(step) = &mut plan.recipe.output {
+            step.settings.extend(self.settings.clone());
+        }
+        let script = |text: &String| preparing(text, Path::new(""), &BTreeMap::new());
+        plan.recipe.build.extend(self.commands.iter().map(script));
     }
 }
 

@@ -1,27 +1,64 @@
 //! Tables of the rules for plans.
 #![expect(clippy::unwrap_used, reason = "tests")]
+use std::path::PathBuf;
+
+use quorate_inspect::git::repository::remote::Depth;
+
 use super::*;
+use crate::executor::subject::from_upload;
+use crate::recipe::Variables;
 
 const DIRECT: Attempt = Attempt { route: Route::Direct, toolchain: Toolchain::AsPublished };
 
-fn planned(pyproject: &str, generator: &str, uniform: Option<i64>, own: Option<i64>) -> Result<BuildPlan, PlanError> {
+fn output(plan: &Plan) -> &PythonBuild {
+    let Output::Python(step) = &plan.recipe.output else { panic!("{plan:?}") };
+    step
+}
+
+fn assists(plan: &Plan) -> Vec<&str> {
+    plan.assists.iter().chain(plan.upload.iter().flat_map(|taken| &taken.assists)).map(|assist| assist.name.as_str()).collect()
+}
+
+fn time(plan: &Plan) -> i64 {
+    from_upload!(plan, UploadValue::Time(time) => *time).unwrap()
+}
+
+fn variables(plan: &Plan) -> Variables {
+    from_upload!(plan, UploadValue::VersionVariables(all) => all.clone()).unwrap_or_default()
+}
+
+#[test]
+fn the_recipe_of_a_wheel_names_its_backend_and_what_it_takes_from_the_upload() {
+    let pyproject = "[build-system]\nrequires=['flit_core<4']\nbuild-backend='flit_core.buildapi'\n";
+    let expected = r#"version = 1
+from-upload = ["time", "names"]
+install = []
+build = []
+
+[tools]
+python = "3.12"
+
+[output]
+uses = "python/build"
+directory = "."
+backend = "flit_core.buildapi"
+requires = ["flit-core<4"]
+constraints = ["flit-core==3.10.1"]
+"#;
+    assert_eq!(planned(pyproject, "flit 3.10.1", None, None).unwrap().recipe.to_toml(), expected);
+}
+
+fn planned(pyproject: &str, generator: &str, uniform: Option<i64>, own: Option<i64>) -> Result<Plan, PlanError> {
     planned_at(None, pyproject, generator, uniform, own)
 }
 
-fn planned_at(
-    head: Option<&Head>,
-    pyproject: &str,
-    generator: &str,
-    uniform: Option<i64>,
-    own: Option<i64>,
-) -> Result<BuildPlan, PlanError> {
+fn planned_at(head: Option<&Head>, pyproject: &str, generator: &str, uniform: Option<i64>, own: Option<i64>) -> Result<Plan, PlanError> {
     let facts = Metadata { generator: Some(generator.to_owned()), uniform_time: uniform, ..Metadata::default() };
     planned_for(&facts, Target::Wheel, head, pyproject, own)
 }
 
-fn planned_for(facts: &Metadata, target: Target, head: Option<&Head>, pyproject: &str, own: Option<i64>) -> Result<BuildPlan, PlanError> {
+fn planned_for(facts: &Metadata, target: Target, head: Option<&Head>, pyproject: &str, own: Option<i64>) -> Result<Plan, PlanError> {
     let manifest = Manifest::parse(pyproject, "", "").unwrap();
-    let python = Python { executable: PathBuf::new(), folders: Vec::new(), version: String::new(), pip: String::new() };
     let laid_out = LaidOut { folder: PathBuf::new(), manifest, time: own };
     let basis = Basis {
         facts,
@@ -34,7 +71,7 @@ fn planned_for(facts: &Metadata, target: Target, head: Option<&Head>, pyproject:
         generator_until: None,
         source_kind: SourceKind::SourceArchive,
         laid_out: &laid_out,
-        python: &python,
+        python: "3.12",
         head,
     };
     plan(&basis, DIRECT)
@@ -50,7 +87,7 @@ fn the_published_generator_pins_the_backend() {
         ("pdm-backend (0.0.0+local)", vec![]),
         ("hand made", vec![]),
     ] {
-        assert_eq!(planned("", generator, None, None).unwrap().constraints, expected, "{generator}");
+        assert_eq!(output(&planned("", generator, None, None).unwrap()).constraints, expected, "{generator}");
     }
     let by_wheel = Generator::parse("bdist_wheel (0.43.0)").unwrap();
     assert_eq!(by_wheel.pins(Some(">=57,<62")).iter().map(ToString::to_string).collect::<Vec<_>>()[1], "setuptools<70.1,>=57,<62");
@@ -59,10 +96,10 @@ fn the_published_generator_pins_the_backend() {
 #[test]
 fn a_uniform_time_becomes_the_epoch_and_an_assist() {
     let plan = planned("", "x", Some(1_600_000_000), Some(1)).unwrap();
-    assert_eq!((plan.epoch, plan.assists[0].name.as_str()), (1_600_000_000, "source-date-epoch"));
+    assert_eq!((time(&plan), assists(&plan).contains(&"source-date-epoch")), (1_600_000_000, true));
     let plan = planned("", "x", Some(1_600_000_000), Some(1_600_000_000)).unwrap();
-    assert!(plan.assists.iter().all(|assist| assist.name != "source-date-epoch"));
-    assert_eq!(planned("", "x", None, None).unwrap().epoch, 1_700_000_000);
+    assert!(!assists(&plan).contains(&"source-date-epoch"));
+    assert_eq!(time(&planned("", "x", None, None).unwrap()), 1_700_000_000);
 }
 
 fn untagged() -> Head {
@@ -92,8 +129,8 @@ fn setuptools_scm_is_told_what_it_saw_at_the_publisher() {
         let head = Head { tag: tag.map(str::to_owned), ..untagged() };
         let pyproject = format!("[build-system]\nrequires=['setuptools-scm']\nbuild-backend='{backend}'\n");
         let plan = planned_for(&facts, target, Some(&head), &pyproject, None).unwrap();
-        let assists = plan.assists.into_iter().map(|assist| assist.name).filter(|name| name.starts_with("scm-"));
-        let told: Vec<_> = plan.variables.into_values().chain(assists).collect();
+        let assists = assists(&plan).into_iter().filter(|name| name.starts_with("scm-")).map(str::to_owned);
+        let told: Vec<_> = variables(&plan).into_values().chain(assists).collect();
         assert_eq!(told.join(" "), expected, "{facts:?}");
     }
 }
@@ -105,19 +142,18 @@ fn tools_that_read_git_get_the_version_if_there_is_no_tag() {
     let untagged = untagged();
     for head in [None, Some(&untagged)] {
         let plan = at(head);
-        assert_eq!(plan.variables["SETUPTOOLS_SCM_PRETEND_VERSION"], "1.0");
-        assert_eq!(plan.assists[0].name, "scm-version");
+        assert_eq!(variables(&plan)["SETUPTOOLS_SCM_PRETEND_VERSION"], "1.0");
+        assert_eq!(assists(&plan)[0], "scm-version");
     }
     let tagged = Head { tag: Some("refs/tags/v1.0".to_owned()), ..untagged };
     let plan = at(Some(&tagged));
-    assert_eq!((plan.variables.len(), plan.assists.len()), (0, 0));
-    assert_eq!(plan.head.as_ref(), Some(&tagged));
+    assert_eq!((variables(&plan).len(), assists(&plan).len()), (0, 0));
 }
 
 #[test]
 fn another_generator_than_the_source_names_is_an_assist() {
     let plan = planned("", "poetry-core 1.9.0", None, None).unwrap();
-    assert_eq!(plan.build.backend, "poetry.core.masonry.api");
+    assert_eq!(output(&plan).backend, "poetry.core.masonry.api");
     assert_eq!(plan.assists[0].name, "build-backend");
 }
 
@@ -125,7 +161,6 @@ fn another_generator_than_the_source_names_is_an_assist() {
 fn a_backend_that_was_built_by_an_older_one_is_built_by_that() {
     let own = "[build-system]\nrequires=[]\nbuild-backend='poetry.core.masonry.api'\nbackend-path=['src']\n";
     let facts = |version: &str| Metadata { generator: Some(format!("poetry-core {version}")), ..Metadata::default() };
-    let python = Python { executable: PathBuf::new(), folders: Vec::new(), version: String::new(), pip: String::new() };
     let laid_out = LaidOut { folder: PathBuf::new(), manifest: Manifest::parse(own, "", "").unwrap(), time: None };
     let with = |facts: &Metadata| {
         let file = "poetry_core-1.9.0-py3-none-any.whl";
@@ -141,28 +176,28 @@ fn a_backend_that_was_built_by_an_older_one_is_built_by_that() {
             generator_until: None,
             source_kind,
             laid_out: &laid_out,
-            python: &python,
+            python: "3.12",
             head: None,
         };
         plan(&basis, DIRECT).unwrap()
     };
     let (older, same, unknown) = (with(&facts("1.8.1")), with(&facts("1.9.0")), with(&facts("0.0.0+local")));
-    assert_eq!((older.constraints, older.build.backend_path.len()), (vec!["poetry-core==1.8.1".to_owned()], 0));
+    assert_eq!((output(&older).constraints.clone(), output(&older).backend_path.len()), (vec!["poetry-core==1.8.1".to_owned()], 0));
     for in_tree in [same, unknown] {
-        assert_eq!((in_tree.constraints.len(), in_tree.build.backend_path.len(), in_tree.assists.len()), (0, 1, 0));
+        assert_eq!((output(&in_tree).constraints.len(), output(&in_tree).backend_path.len(), assists(&in_tree).len()), (0, 1, 0));
     }
 }
 
 #[test]
 fn a_universal_wheel_that_the_source_does_not_ask_for_is_an_assist() {
     let plan = planned("", "bdist_wheel (0.41.0)", None, None).unwrap();
-    assert_eq!((plan.settings["--build-option"][0].as_str(), plan.assists[0].name.as_str()), ("--universal", "build-option"));
+    assert_eq!((output(&plan).settings["--build-option"][0].as_str(), plan.assists[0].name.as_str()), ("--universal", "build-option"));
 }
 
 #[test]
 fn a_generator_cannot_inject_a_line_of_constraints() {
     for generator in ["--index-url=http://x 1.0", "a==9\u{b}b 1.0", "a;b 1.0", "a@http://x 1.0"] {
-        assert_eq!(planned("", generator, None, None).unwrap().constraints, [""; 0], "{generator}");
+        assert_eq!(output(&planned("", generator, None, None).unwrap()).constraints, [""; 0], "{generator}");
     }
 }
 

@@ -10,7 +10,7 @@ use quorate_rules::judge::case::{Heaviest, Weighing};
 use quorate_rules::syntax::has_new_code;
 
 use super::comparison::{CONTENTS_MAX, ComparedFile, contents, parsing};
-use super::{ActionRoute, Rebuilt, Sharing};
+use super::{ActionRoute, Rebuilt};
 use crate::ecosystem::assist;
 use crate::ecosystems::npm::bundle::Bundle;
 use crate::pipeline::record::Record;
@@ -63,7 +63,7 @@ impl ActionRoute<'_> {
     pub(super) async fn build_control(&mut self) -> Result<Weighing, RebuildError> {
         let (previous, first) = self.previous.as_ref().zip(self.rebuilt.as_ref()).expect("only new code needs a control build");
         self.progress.step(Step::Build, &format!("{}@{} (control)", previous.name, previous.version));
-        let Ok(control) = self.engine.rebuild_bundle(previous, Sharing::Allowed).await? else {
+        let Ok(control) = self.engine.rebuild_bundle(previous).await? else {
             return Ok(self.undecided("the control build of the previous release failed"));
         };
         if let Some(predecessor) = &mut self.draft.predecessor {
@@ -86,7 +86,7 @@ impl ActionRoute<'_> {
     /// Builds the release again. A match replaces the first build, and a file whose code varies between the builds does not count.
     pub(super) async fn build_again(&mut self, record: &Record) -> Result<Option<Weighing>, RebuildError> {
         self.progress.step(Step::Build, &format!("{}@{} (again)", self.release.name, self.release.version));
-        let Ok(second) = self.engine.rebuild_bundle(&self.release, Sharing::Forbidden).await? else {
+        let Ok(second) = self.engine.rebuild_bundle(&self.release).await? else {
             return Ok(Some(self.undecided("a second build of the release failed")));
         };
         if second.comparison.differing.is_empty() {

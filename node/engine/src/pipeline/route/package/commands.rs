@@ -1,15 +1,16 @@
-//! Doubts a build whose release workflow has changed.
+//! Doubts a build whose release workflow or committed recipe has changed.
 //!
 //! If such a build matches, one new line in the workflow could get any payload verified. If it differs, the cause may be a new part of the
 //! workflow that the node has left out. SPEC source-comparison: When a rebuild counts.
 
 use quorate_inspect::memory::PreviousRelease;
 use quorate_inspect::source::ResolveError;
+use quorate_proto::Timestamp;
 use quorate_proto::result::Assist;
 use quorate_proto::result::uncounted::LEFT_OUT_PART;
 
 use super::PackageRoute;
-use crate::ecosystem::{PackageEcosystem, WORKFLOW_ACTION, WORKFLOW_COMMANDS, WORKFLOW_VARIABLES, assist};
+use crate::ecosystem::{COMMITTED_RECIPE, PackageEcosystem, WORKFLOW_ACTION, WORKFLOW_COMMANDS, WORKFLOW_VARIABLES, assist};
 use crate::pipeline::RebuildError;
 use crate::pipeline::inputs::SETTLED_AGE;
 use crate::pipeline::route::Route as _;
@@ -17,21 +18,42 @@ use crate::pipeline::uncounted::Doubt;
 use crate::workflow::Texts;
 
 impl<E: PackageEcosystem> PackageRoute<'_, E> {
-    /// Returns a doubt if the build's workflow differs from that of an earlier release, for as long as the release would not pass without
+    /// Returns a doubt if the build's workflow or recipe differs from that of an earlier release, for as long as the release would not pass without
     /// the rebuild. So such a match clears no failure and ends no hold, but causes none.
     pub(super) async fn doubt_about_commands(&self) -> Result<Option<Doubt>, RebuildError> {
         let of_workflow = [WORKFLOW_COMMANDS, WORKFLOW_ACTION, WORKFLOW_VARIABLES];
-        let has_used_workflow = self.built().assists.iter().any(|assist| of_workflow.contains(&assist.name.as_str()));
-        if !has_used_workflow || self.engine.is_rehearsal {
+        let has_used = |names: &[&str]| self.built().assists.iter().any(|assist| names.contains(&assist.name.as_str()));
+        let (has_used_workflow, has_used_recipe) = (has_used(&of_workflow), has_used(&[COMMITTED_RECIPE]));
+        if !(has_used_workflow || has_used_recipe) || self.engine.is_rehearsal {
             return Ok(None);
         }
-        let Some(change) = Box::pin(self.workflow_change()).await? else { return Ok(None) };
-        let problem = Box::pin(self.engine.problem_without_rebuild(self.target.release, self.released_at())).await;
-        Ok(problem.map(|(problem, recheck_at)| Doubt {
-            subject: "the release workflow".to_owned(),
+        let previous = self.unsettled_previous().await?;
+        let of_recipe = if has_used_recipe { self.recipe_change(&previous).await? } else { None };
+        let of_workflow = if has_used_workflow { Box::pin(self.workflow_change(&previous)).await? } else { None };
+        let changed = of_recipe.map(|change| ("the recipe", change)).or(of_workflow.map(|change| ("the release workflow", change)));
+        let Some((subject, change)) = changed else { return Ok(None) };
+        Ok(Box::pin(self.problem_without_rebuild()).await.map(|(problem, recheck_at)| Doubt {
+            subject: subject.to_owned(),
             reason: format!("{change}, so the result without a rebuild stands: the release {problem}"),
             recheck_at,
         }))
+    }
+
+    /// Says why the release would not pass without a rebuild, and when that may end.
+    pub(super) async fn problem_without_rebuild(&self) -> Option<(String, Option<Timestamp>)> {
+        self.engine.problem_without_rebuild(self.target.release, self.released_at()).await
+    }
+
+    /// Returns the previous releases up to the first that is settled, so that an attacker gains nothing by making two releases in a row.
+    pub(super) async fn unsettled_previous(&self) -> Result<Vec<PreviousRelease>, RebuildError> {
+        let previous = if self.case().has_looked_back {
+            self.comparison.previous.clone()
+        } else {
+            Box::pin(self.comparison.with_previous_releases()).await?.previous
+        };
+        let is_settled = |one: &PreviousRelease| one.published_at.is_some_and(|time| time.plus(SETTLED_AGE) <= self.released_at());
+        let count = previous.iter().position(is_settled).map_or(previous.len(), |place| place + 1);
+        Ok(previous[..count].to_vec())
     }
 
     /// Returns an assist if the build may have gone without a part of the release workflow that the previous release did not have.
@@ -53,27 +75,17 @@ impl<E: PackageEcosystem> PackageRoute<'_, E> {
         }))
     }
 
-    /// Says how the release workflow differs from that of a previous release, if it does.
-    ///
-    /// It looks back to the first release that is settled, so that an attacker gains nothing by making two releases in a row.
-    async fn workflow_change(&self) -> Result<Option<String>, RebuildError> {
+    /// Says how the release workflow differs from that of one of the `previous` releases, if it does.
+    async fn workflow_change(&self, previous: &[PreviousRelease]) -> Result<Option<String>, RebuildError> {
         let Some((kind, own)) = self.target.release.package.kind().zip(self.own_workflows().await?) else { return Ok(None) };
         let own = own.release_documents(kind);
-        let previous = if self.case().has_looked_back {
-            self.comparison.previous.clone()
-        } else {
-            Box::pin(self.comparison.with_previous_releases()).await?.previous
-        };
-        for PreviousRelease { version, repository, commit, published_at, .. } in previous.iter() {
+        for PreviousRelease { version, repository, commit, .. } in previous {
             let earlier = self.workflows_of(repository, commit).await?.release_documents(kind);
             let differs =
                 |place: &usize| own.get(*place).map(|(_, document)| document) != earlier.get(*place).map(|(_, document)| document);
             let changed = (0..own.len().max(earlier.len())).find(differs).and_then(|place| own.get(place).or(earlier.get(place)));
             if let Some((file, _)) = changed {
                 return Ok(Some(format!("its release workflow has changed since {version}, in {}", file.display())));
-            }
-            if published_at.is_some_and(|time| time.plus(SETTLED_AGE) <= self.released_at()) {
-                break;
             }
         }
         Ok(None)

@@ -1,13 +1,15 @@
 //! Handles files that are compiled in the publisher's build image. SPEC source-comparison: Control builds.
 
+use std::collections::BTreeSet;
+
 use quorate_inspect::release::Release;
 use quorate_inspect::source::Candidate;
+use quorate_proto::comparison::{AnomalyKind, Side};
 use quorate_proto::result::NotAttemptedReason;
 use quorate_rules::contents::Contents;
 use quorate_rules::differences::{DifferenceWeight, differs_only_in_machine_code};
 
 use super::PackageRoute;
-use super::control::only_published;
 use crate::ecosystem::{BUILD_IMAGE, Equipment, PackageEcosystem, UNCERTAIN_SETTINGS};
 use crate::finding::Finding;
 use crate::pipeline::RebuildError;
@@ -48,4 +50,10 @@ impl<E: PackageEcosystem> PackageRoute<'_, E> {
             && self.comparison.with_evidence(Some(rebuilt), |evidence| differs_only_in_machine_code(&finding.outcome, evidence));
         is_spared.then_some(DifferenceWeight::Unclear)
     }
+}
+
+/// The kinds of structural faults that the published file has and the rebuilt one lacks.
+pub(super) fn only_published(finding: &Finding) -> BTreeSet<AnomalyKind> {
+    let of = |side| finding.anomalies.iter().filter(|one| one.side == side).map(|one| one.kind).collect::<BTreeSet<_>>();
+    &of(Side::Published) - &of(Side::Rebuilt)
 }

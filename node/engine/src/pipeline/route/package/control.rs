@@ -6,21 +6,23 @@ use quorate_inspect::comparison::account::ControlResult;
 use quorate_inspect::comparison::{contents_of, read_contents};
 use quorate_inspect::memory::PreviousRelease;
 use quorate_inspect::registry::PackageRegistry as _;
+use quorate_inspect::release::Release;
 use quorate_proto::Digest;
-use quorate_proto::comparison::{AnomalyKind, Side};
-use quorate_proto::result::SourceKind;
+use quorate_proto::comparison::AnomalyKind;
+use quorate_proto::result::{Source, SourceKind};
 use quorate_rules::contents::Contents;
 use quorate_rules::differences::{ControlBuild, DifferenceWeight, DifferenceWeights, Differences, Rebuild};
 use quorate_rules::judge::case::{Heaviest, Weighing};
 use quorate_rules::origins::Evidence;
 
 use super::PackageRoute;
-use super::compiled::ImageBuild;
+use super::compiled::{ImageBuild, only_published};
 use super::predecessor::ControlSource;
 use crate::ecosystem::{Equipment, LEFT_OUT_ACTION, NO_HISTORY, PackageEcosystem, UNFINISHED_SCRIPTS};
 use crate::finding::Finding;
 use crate::pipeline::RebuildError;
 use crate::pipeline::fallback::{Sources, Target};
+use crate::pipeline::stored::StoredControl;
 
 /// Maximum number of predecessors that are built until one gives a file.
 const CONTROLS_MAX: usize = 2;
@@ -151,6 +153,12 @@ impl<E: PackageEcosystem> PackageRoute<'_, E> {
         self.comparison.with_evidence(Some(rebuilt), |evidence| apply(release, evidence))
     }
 
+    /// Returns the place of a release's rebuild by the recipe of this one.
+    pub(super) async fn stored_control(&self, release: &Release<E::Facts>, source: &Source) -> Result<StoredControl<'_>, RebuildError> {
+        let host = self.engine.host().await?.environment.digest;
+        Ok(StoredControl::of(self.engine.cache(), release, self.recipe.as_deref(), source, host))
+    }
+
     /// Builds a predecessor from its commit, with the attempts that any release gets. `None` if that gives no file.
     async fn build_control(&self, previous_release: &PreviousRelease) -> Result<Option<BuiltControl>, RebuildError> {
         let Some(source) = self.control_source(previous_release, Some(previous_release.file.clone())).await? else { return Ok(None) };
@@ -163,8 +171,16 @@ impl<E: PackageEcosystem> PackageRoute<'_, E> {
         }
         located.candidates.truncate(1);
         let Target { ecosystem, progress, .. } = *self.target;
-        let target = Target { ecosystem, release: &release, refusal: None, deferral: None, progress };
-        let finding = self.engine.search(&target, Sources { first: Some(located.found()), fallbacks: &[] }, &mut record).await?.finding;
+        let Some(candidate) = located.candidates.first() else { return Ok(None) };
+        let stored = self.stored_control(&release, &candidate.source).await?;
+        let finding = if let Some(finding) = stored.read() {
+            finding
+        } else {
+            let target = Target { ecosystem, release: &release, recipe: self.recipe.as_ref(), refusal: None, deferral: None, progress };
+            let searched = self.engine.search(&target, Sources { first: Some(located.found()), fallbacks: &[] }, &mut record).await?;
+            stored.keep(&searched.finding);
+            searched.finding
+        };
         let is_from_git = finding.source.as_ref().is_some_and(|source| source.kind == SourceKind::Git);
         let Some(digest) = finding.outcome.rebuilt().filter(|_| is_from_git).map(|rebuilt| rebuilt.digest) else { return Ok(None) };
         // A match may have needed passes. What they remove is not a difference.
@@ -187,10 +203,4 @@ impl BuiltControl {
     fn rebuild(&self) -> Rebuild<'_> {
         Rebuild { published: &self.published, rebuilt: &self.rebuilt, anomalies: &self.anomalies }
     }
-}
-
-/// The kinds of structural faults that the published file has and the rebuilt one lacks.
-pub(super) fn only_published(finding: &Finding) -> BTreeSet<AnomalyKind> {
-    let of = |side| finding.anomalies.iter().filter(|one| one.side == side).map(|one| one.kind).collect::<BTreeSet<_>>();
-    &of(Side::Published) - &of(Side::Rebuilt)
 }

@@ -10,7 +10,7 @@ use quorate_rules::judge::Ruling;
 use quorate_rules::judge::case::Code;
 
 use super::PackageRoute;
-use super::control::only_published;
+use super::compiled::only_published;
 use crate::ecosystem::{LEFT_OUT_ACTION, LEFT_OUT_REQUIREMENTS, PackageEcosystem, UNFINISHED_SCRIPTS};
 use crate::finding::Finding;
 use crate::pipeline::fallback::Target;

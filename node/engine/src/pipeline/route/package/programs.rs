@@ -25,8 +25,9 @@ use crate::ecosystem::PackageEcosystem;
 use crate::ecosystems::go_programs::binary::BuildInfo;
 use crate::ecosystems::go_programs::{Compiled, Request};
 use crate::finding::Finding;
-use crate::pipeline::fallback::{Target, Trial};
+use crate::pipeline::fallback::Target;
 use crate::pipeline::record::Record;
+use crate::pipeline::trial::Trial;
 use crate::pipeline::{Engine, RebuildError, Step, now};
 pub(in crate::pipeline::route) use packing::with_go;
 

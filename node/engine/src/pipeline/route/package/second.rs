@@ -49,7 +49,7 @@ impl<E: PackageEcosystem> PackageRoute<'_, E> {
         let commit = self.built.as_ref().and_then(|first| first.source.as_ref()?.commit.as_ref());
         let candidates: Vec<_> =
             self.comparison.located.candidates.iter().filter(|one| one.source.commit.as_ref() == commit).cloned().collect();
-        let target = Target { release: &again, ..*self.target };
+        let target = Target { release: &again, recipe: self.recipe.as_ref(), ..*self.target };
         let mut finding = match approach.zip(candidates.first()) {
             Some((approach, candidate)) => self.engine.repeat(&target, candidate, approach, record).await?,
             None => self.engine.search(&target, Sources { first: Some(Ok(candidates)), fallbacks: &[] }, record).await?.finding,

@@ -22,9 +22,9 @@ use crate::ecosystems::go_programs::pack::Contents;
 use crate::ecosystems::go_programs::{Compiled, Request};
 use crate::ecosystems::release_file::{FileComparison, ReleaseFile, pack};
 use crate::finding::Finding;
-use crate::pipeline::fallback::Trial;
 use crate::pipeline::record::Record;
 use crate::pipeline::route::package::programs::{PROGRAMS_MAX, with_go};
+use crate::pipeline::trial::Trial;
 use crate::pipeline::{Engine, Job, RebuildError, Step, now, subject_digests};
 
 impl Engine {

@@ -15,8 +15,8 @@ use super::{Made, Published, StandaloneRoute, plain};
 use crate::build_dir::{BuildDir, BuildError};
 use crate::ecosystems::oci::{Builder, Compared, Listing, Plan, Registries};
 use crate::fetch::Inputs;
-use crate::pipeline::fallback::Trial;
 use crate::pipeline::record::Record;
+use crate::pipeline::trial::Trial;
 use crate::pipeline::{Engine, Job, RebuildError, Step, now};
 use crate::rebuild::Built;
 

@@ -15,8 +15,9 @@ use quorate_rules::contents::{Contents, REGISTRY_ENTRY};
 use crate::ecosystem::{PackageEcosystem, Tried, assist};
 use crate::ecosystems::go_programs::pack;
 use crate::ecosystems::go_programs::{Compiled, Program};
-use crate::pipeline::fallback::{Setup, Target, Trial};
+use crate::pipeline::fallback::{Setup, Target};
 use crate::pipeline::record::Record;
+use crate::pipeline::trial::Trial;
 use crate::pipeline::{Engine, RebuildError, rank};
 
 impl Engine {

@@ -1,0 +1,84 @@
+//! Builds a package by the recipe that its maintainers have committed. See `docs/reference/recipes.md`.
+//!
+//! A recipe that earlier releases have too replaces inference. A new or changed one can only add a match, so it never causes a hold.
+
+use std::sync::Arc;
+
+use quorate_inspect::memory::PreviousRelease;
+use quorate_proto::result::{Assist, Outcome};
+
+use super::PackageRoute;
+use crate::ecosystem::PackageEcosystem;
+use crate::pipeline::RebuildError;
+use crate::pipeline::fallback::{Searched, Sources, Target};
+use crate::pipeline::recipes::{self, CommittedFile};
+use crate::pipeline::record::Record;
+
+impl<E: PackageEcosystem> PackageRoute<'_, E> {
+    /// Searches with the committed recipe if there is one, and with inferred recipes if its result does not stand.
+    pub(super) async fn search(&mut self, sources: Sources<'_>, record: &mut Record) -> Result<Searched<E::Attempt>, RebuildError> {
+        let Self { engine, target, .. } = *self;
+        let candidate = sources.first.iter().flatten().flatten().next().filter(|_| target.recipe.is_none()).cloned();
+        let committed = match &candidate {
+            Some(candidate) => recipes::committed(candidate, &target.release.package).await?,
+            None => None,
+        };
+        let (file, supplied) = match committed {
+            None => return engine.search(target, sources, record).await,
+            Some((file, Ok(supplied))) => (file, Arc::new(supplied)),
+            Some((file, Err(reason))) => return Ok(noting(engine.search(target, sources, record).await?, file.unused(&reason))),
+        };
+        let own = Sources { first: Some(Ok(Vec::from_iter(candidate))), fallbacks: &[] };
+        let followed = engine.search(&Target { recipe: Some(&supplied), ..*target }, own, record).await?;
+        if let Some(reason) = Box::pin(self.reason_to_infer(&file, &followed.finding.outcome)).await? {
+            let inferred = engine.search(target, sources, record).await?;
+            if inferred.finding.outcome.reproduces() || !followed.finding.outcome.reproduces() {
+                return Ok(noting(inferred, file.unused(&reason)));
+            }
+        }
+        self.recipe = Some(supplied);
+        Ok(followed)
+    }
+
+    /// Says why the outcome of a committed recipe does not end the search, if it does not.
+    async fn reason_to_infer(&self, file: &CommittedFile, outcome: &Outcome) -> Result<Option<String>, RebuildError> {
+        if let Outcome::BuildFailed { summary, .. } | Outcome::SandboxViolation { summary, .. } | Outcome::SourceUnavailable { summary } =
+            outcome
+        {
+            return Ok(Some(format!("its build failed: {summary}")));
+        }
+        let previous = self.unsettled_previous().await?;
+        let is_changed = self.recipe_change(&previous).await?.is_some();
+        let is_doubted = is_changed && outcome.reproduces() && Box::pin(self.problem_without_rebuild()).await.is_some();
+        Ok(if is_doubted {
+            Some(format!("{} is new or changed, so its match does not count yet", file.path.display()))
+        } else if !outcome.reproduces() && (is_changed || previous.is_empty()) {
+            Some("it is new or changed, and it makes another file than the published one".to_owned())
+        } else {
+            None
+        })
+    }
+
+    /// Says since when the committed recipe differs from that of one of the `previous` releases, if it does.
+    pub(super) async fn recipe_change(&self, previous: &[PreviousRelease]) -> Result<Option<String>, RebuildError> {
+        let Some((own, kind)) = self.comparison.located.candidates.first().zip(self.target.release.package.kind()) else { return Ok(None) };
+        let Some(head) = own.head() else { return Ok(None) };
+        let (context, folder) = (&self.engine.context, own.directory.clone().unwrap_or_default());
+        let Some(file) = CommittedFile::find(&head.repository, &head.commit, &folder, kind).await? else { return Ok(None) };
+        for PreviousRelease { version, repository, commit, .. } in previous {
+            let earlier = match context.git.with_commit(repository, commit, &context.cache).await? {
+                Some(repository) => CommittedFile::find(&repository, commit, &folder, kind).await?,
+                None => None,
+            };
+            if earlier.as_ref() != Some(&file) {
+                return Ok(Some(format!("its recipe has changed since {version}, in {}", file.path.display())));
+            }
+        }
+        Ok(None)
+    }
+}
+
+fn noting<A>(mut searched: Searched<A>, unused: Assist) -> Searched<A> {
+    searched.finding.assists.insert(0, unused);
+    searched
+}

@@ -1,0 +1,274 @@
+//! Reads a recipe that a person has written, and completes it with the inferred one. Pure.
+
+use std::collections::BTreeSet;
+use std::mem::discriminant;
+use std::path::{Component, Path};
+
+use quorate_inspect::definition::RecipeDefinition;
+use quorate_proto::result::is_commit;
+use quorate_proto::{Digest, PackageType};
+use serde::Deserialize;
+use serde::de::IgnoredAny;
+use toml::Spanned;
+
+use super::{Command, FromUpload, Install, Output, Recipe, RegistryDate, SourceLayout, ToolVersions, VERSION, Variables};
+
+/// The maximum number of steps in each of the lists `install` and `build`.
+const STEPS_MAX: usize = 64;
+/// The directories below which the source may lie. They hide nothing that a build needs.
+const SOURCE_PARENTS: [&str; 6] = ["/build/work", "/builds", "/home", "/Users", "/workspace", "/app"];
+
+/// A recipe from a file. Whatever it leaves out is inferred.
+#[derive(Clone, Debug)]
+pub struct WrittenRecipe {
+    keys: Keys,
+    digest: Digest,
+}
+
+/// Why a text is no recipe.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("line {line}: {reason}")]
+pub struct RecipeError {
+    line: usize,
+    reason: String,
+}
+
+#[derive(Deserialize)]
+struct Versioned {
+    version: Spanned<u32>,
+}
+
+#[derive(Clone, Debug, Deserialize)]
+#[serde(rename_all = "kebab-case", deny_unknown_fields)]
+struct Keys {
+    #[serde(rename = "version")]
+    _version: IgnoredAny,
+    registry_as_of: Option<RegistryDate>,
+    from_upload: Option<BTreeSet<FromUpload>>,
+    source: Option<Spanned<SourceLayout>>,
+    #[serde(default)]
+    tools: ToolVersions,
+    env: Option<Spanned<Variables>>,
+    install: Option<Vec<Spanned<Install>>>,
+    build: Option<Vec<Spanned<Command>>>,
+    output: Option<Spanned<Output>>,
+}
+
+impl WrittenRecipe {
+    /// The maximum size of a recipe, in bytes.
+    pub const BYTES_MAX: u64 = 64 << 10;
+
+    /// Parses and checks a recipe.
+    pub fn parse(bytes: &[u8]) -> Result<Self, RecipeError> {
+        if bytes.len() as u64 > Self::BYTES_MAX {
+            let limit = usize::try_from(Self::BYTES_MAX).unwrap_or(usize::MAX);
+            return Err(RecipeError::at(bytes, limit, format!("a recipe may have at most {limit} bytes: move commands into a script")));
+        }
+        let text = quorate_lockfile::decode_file(bytes).map_err(|error| RecipeError { line: 1, reason: error.to_string() })?;
+        let at = |offset, reason| RecipeError::at(text.as_bytes(), offset, reason);
+        let malformed = |error: toml::de::Error| at(error.span().map_or(0, |span| span.start), error.message().to_owned());
+        // The version comes first, so that a newer recipe is reported as too new instead of as having unknown keys.
+        let Versioned { version } = toml::from_str(&text).map_err(malformed)?;
+        if *version.get_ref() != VERSION {
+            let reason = format!("the recipe has version {version}, and this program reads version {VERSION}: upgrade Quorate");
+            return Err(at(version.span().start, reason));
+        }
+        let keys: Keys = toml::from_str(&text).map_err(malformed)?;
+        keys.check().map_err(|(offset, reason)| at(offset, reason))?;
+        Ok(Self { keys, digest: Digest::of(bytes) })
+    }
+
+    /// Parses the recipe of a build definition. An error names the line in the definition's file.
+    pub fn of_definition(definition: &RecipeDefinition) -> Result<Self, RecipeError> {
+        Self::parse(definition.recipe.as_bytes()).map_err(|error| RecipeError { line: error.line + definition.lines_before, ..error })
+    }
+
+    /// Returns where maintainers commit a recipe, relative to the package or to a directory above it.
+    pub fn committed_path(kind: PackageType) -> String {
+        format!(".quorate/{}.toml", kind.as_str())
+    }
+
+    pub(crate) fn digest(&self) -> Digest {
+        self.digest
+    }
+
+    /// Returns whether the recipe has its own list of commands, so that nothing shows which requirements they need.
+    pub(crate) fn has_commands(&self) -> bool {
+        self.keys.build.is_some()
+    }
+
+    /// Returns whether the recipe's own `from-upload` has this value.
+    pub(crate) fn names(&self, kind: FromUpload) -> bool {
+        self.keys.from_upload.as_ref().is_some_and(|kinds| kinds.contains(&kind))
+    }
+
+    /// Completes the recipe. Its tools and variables are added to the inferred ones, and each other key replaces the inferred one.
+    pub(crate) fn over(&self, mut inferred: Recipe) -> Result<Recipe, String> {
+        let Keys { registry_as_of, from_upload, source, tools, env, install, build, output, .. } = self.keys.clone();
+        let output = output.map_or_else(|| inferred.output.clone(), Spanned::into_inner);
+        if !makes_same_kind(&output, &inferred.output) {
+            return Err("its `[output]` makes another kind of file than the published one".to_owned());
+        }
+        inferred.tools.extend(tools);
+        inferred.env.extend(env.map(Spanned::into_inner).unwrap_or_default());
+        Ok(Recipe {
+            registry_as_of: registry_as_of.unwrap_or(inferred.registry_as_of),
+            from_upload: from_upload.unwrap_or(inferred.from_upload),
+            source: source.map_or(inferred.source, Spanned::into_inner),
+            install: install.map_or(inferred.install, without_spans),
+            build: build.map_or(inferred.build, without_spans),
+            output,
+            ..inferred
+        })
+    }
+}
+
+impl Keys {
+    /// Returns the offset and the description of the first problem.
+    fn check(&self) -> Result<(), (usize, String)> {
+        check_each(self.install.as_deref().unwrap_or_default(), check_install)?;
+        check_each(self.build.as_deref().unwrap_or_default(), check_command)?;
+        check_each(self.source.as_slice(), |source| source.path.as_deref().map_or(Ok(()), check_source_path))?;
+        check_each(self.env.as_slice(), check_variables)?;
+        check_each(self.output.as_slice(), |output| check_texts(&toml::Value::try_from(output).map_err(|error| error.to_string())?))
+    }
+}
+
+impl RecipeError {
+    fn at(bytes: &[u8], offset: usize, reason: String) -> Self {
+        Self { line: 1 + memchr::memchr_iter(b'\n', &bytes[..offset.min(bytes.len())]).count(), reason }
+    }
+}
+
+fn without_spans<T>(steps: Vec<Spanned<T>>) -> Vec<T> {
+    steps.into_iter().map(Spanned::into_inner).collect()
+}
+
+fn makes_same_kind(one: &Output, other: &Output) -> bool {
+    let is_tarball = |output: &Output| output.of_node().is_some() || *output == Output::GitArchive {};
+    discriminant(one) == discriminant(other) || (is_tarball(one) && is_tarball(other))
+}
+
+fn check_each<T>(steps: &[Spanned<T>], check: impl Fn(&T) -> Result<(), String>) -> Result<(), (usize, String)> {
+    if let Some(extra) = steps.get(STEPS_MAX) {
+        return Err((extra.span().start, format!("a list may have at most {STEPS_MAX} steps")));
+    }
+    steps.iter().try_for_each(|step| check(step.get_ref()).map_err(|reason| (step.span().start, reason)))
+}
+
+fn check_install(step: &Install) -> Result<(), String> {
+    if let Some(option) = step.of_node().and_then(|(_, step)| step.only.iter().find(|name| name.starts_with('-'))) {
+        return Err(format!("{option:?} is not the name of a package"));
+    }
+    check_texts(&toml::Value::try_from(step).map_err(|error| error.to_string())?)
+}
+
+fn check_command(command: &Command) -> Result<(), String> {
+    match (command.run.trim(), &command.uses) {
+        ("", None) => return Err("a command needs `run` or `uses`".to_owned()),
+        ("", Some(action)) if !action.rsplit_once('@').is_some_and(|(_, commit)| is_commit(commit)) => {
+            return Err(format!("name the action {action:?} by its whole commit, because a tag can move"));
+        }
+        (run, Some(_)) if !run.is_empty() => return Err("a command cannot have both `run` and `uses`".to_owned()),
+        _ => {}
+    }
+    check_variables(&command.env)?;
+    check_texts(&toml::Value::try_from(command).map_err(|error| error.to_string())?)
+}
+
+fn check_variables(variables: &Variables) -> Result<(), String> {
+    let is_name = |name: &str| !name.is_empty() && name.chars().all(|letter| letter.is_ascii_alphanumeric() || letter == '_');
+    let invalid = variables.iter().find(|(name, value)| !is_name(name) || value.contains('\0'));
+    invalid.map_or(Ok(()), |(name, _)| Err(format!("{name:?} is not a valid variable")))
+}
+
+/// Refuses a NUL character, because no program can get it as an argument.
+fn check_texts(value: &toml::Value) -> Result<(), String> {
+    match value {
+        toml::Value::String(text) if text.contains('\0') => Err("a text contains a NUL character".to_owned()),
+        toml::Value::Array(items) => items.iter().try_for_each(check_texts),
+        toml::Value::Table(table) if table.keys().any(|key| key.contains('\0')) => Err("a key contains a NUL character".to_owned()),
+        toml::Value::Table(table) => table.values().try_for_each(check_texts),
+        _ => Ok(()),
+    }
+}
+
+fn check_source_path(path: &Path) -> Result<(), String> {
+    let is_plain = path.components().skip(1).all(|part| matches!(part, Component::Normal(_)));
+    let is_free = !Path::new(crate::sandbox::HOME).starts_with(path) && !path.to_string_lossy().contains(char::is_control);
+    let is_allowed = is_plain && is_free && SOURCE_PARENTS.iter().any(|parent| path.starts_with(parent));
+    is_allowed.then_some(()).ok_or_else(|| format!("`path` must be a directory in one of {}", SOURCE_PARENTS.join(", ")))
+}
+
+#[cfg(test)]
+mod tests {
+    #![expect(clippy::unwrap_used, reason = "tests")]
+    use proptest::prelude::*;
+
+    use super::*;
+    use crate::recipe::{CargoPackage, NodePack, ToolName};
+
+    const WHOLE: &str = "version = 1\nregistry-as-of = \"2024-01-02T03:04:05Z\"\nfrom-upload = [\"version\"]\n\n\
+        [source]\npath = \"/home/runner/work/a/a\"\n\n[tools]\nnode = \"22\"\n\n[env]\nMODE = \"lean\"\n\n\
+        [[install]]\nuses = \"pnpm/install\"\ndirectory = \".\"\n\n[[install]]\nuses = \"go/download\"\n\n\
+        [[build]]\nrun = \"make\"\ndirectory = \"web\"\n\n[output]\nuses = \"pnpm/pack\"\ndirectory = \"web\"\n";
+
+    fn inferred() -> Recipe {
+        Recipe::new(Output::NpmPack(NodePack::default()))
+    }
+
+    #[test]
+    fn a_printed_recipe_reads_as_itself_in_every_encoding() {
+        let utf16: Vec<u8> = [0xff, 0xfe].into_iter().chain(WHOLE.encode_utf16().flat_map(u16::to_le_bytes)).collect();
+        for bytes in [WHOLE.into(), format!("\u{feff}{}", WHOLE.replace('\n', "\r\n")).into_bytes(), utf16] {
+            assert_eq!(WrittenRecipe::parse(&bytes).unwrap().over(inferred()).unwrap().to_toml(), WHOLE);
+        }
+    }
+
+    #[test]
+    fn what_a_recipe_leaves_out_is_inferred() {
+        let tools = [(ToolName::Node, "20".to_owned()), (ToolName::Npm, "10".to_owned())].into();
+        let written = WrittenRecipe::parse(b"version = 1\ntools.node = '22'\n[[build]]\nrun = 'make'").unwrap();
+        let recipe = written.over(Recipe { tools, ..inferred() }).unwrap();
+        assert_eq!(recipe.tools.values().collect::<Vec<_>>(), ["22", "10"]);
+        assert_eq!((&recipe.build[0].run[..], recipe.output), ("make", inferred().output));
+        assert!(WrittenRecipe::parse(WHOLE.as_bytes()).unwrap().over(Recipe::new(Output::Cargo(CargoPackage::default()))).is_err());
+    }
+
+    #[test]
+    fn an_error_names_its_line() {
+        let (large, long) =
+            (format!("version = 1\n\n#{}", "x".repeat(70_000)), format!("version = 1\n{}", "[[build]]\nrun = 'a'\n".repeat(65)));
+        for (text, expected) in [
+            ("", "line 1: missing field `version`"),
+            ("\nversion = 2\nlater = 1", "line 2: the recipe has version 2"),
+            ("version = 1\n[[build]]\nrun = 'a\n", "line 3: "),
+            ("version = 1\n[[build]]\n\nrnu = 'a'", "line 4: unknown field `rnu`"),
+            ("version = 1\n\n[[build]]\ndirectory = 'a'", "line 3: a command needs"),
+            ("version = 1\n[[build]]\nrun = 'a'\ndirectory = '../a'", "line 4: \"../a\" is not a directory"),
+            ("version = 1\n[[build]]\nuses = 'a/b@v1'", "line 2: name the action"),
+            ("version = 1\n[[build]]\nrun = \"a\\u0000\"", "line 2: a text contains"),
+            ("version = 1\n[[install]]\nuses = 'npm/ci'", "line 3: unknown variant `npm/ci`"),
+            ("version = 1\n\n[[install]]\nuses = 'npm/install'\nlock = 1", "line 3: unknown field `lock`"),
+            ("version = 1\nfrom-upload = ['scripts']", "line 2: unknown variant `scripts`"),
+            ("version = 1\n[tools]\ndeno = '2'", "line 3: unknown variant `deno`"),
+            ("version = 1\n[source]\npath = '/usr'", "line 2: `path` must be"),
+            ("version = 1\n[env]\n'A=B' = 'c'", "line 2: \"A=B\" is not"),
+            (&large, "line 3: a recipe may have at most 65536 bytes"),
+            (&long, "line 130: a list may have at most 64"),
+        ] {
+            let error = WrittenRecipe::parse(text.as_bytes()).unwrap_err().to_string();
+            assert!(error.starts_with(expected), "{expected}: {error}");
+        }
+    }
+
+    proptest! {
+        #[test]
+        fn a_damaged_recipe_is_refused_or_can_be_printed(at in 0..WHOLE.len(), cut in 0..20_usize, inserted in ".{0,8}") {
+            let text = format!("{}{inserted}{}", &WHOLE[..at], &WHOLE[(at + cut).min(WHOLE.len())..]);
+            if let Ok(Ok(recipe)) = WrittenRecipe::parse(text.as_bytes()).map(|written| written.over(inferred())) {
+                prop_assert_eq!(WrittenRecipe::parse(recipe.to_toml().as_bytes()).unwrap().over(inferred()), Ok(recipe));
+            }
+        }
+    }
+}
