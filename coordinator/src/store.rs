@@ -78,7 +78,7 @@ pub use affected::{Affected, AffectedQuery, AffectedResult, EmptyQuery, Reach, S
 pub(crate) use batch::AdmittedComparison;
 pub use batch::{Admitted, Census, SignedVerdict};
 pub use blobs::BlobRefused;
-pub(crate) use blobs::Glance;
+pub(crate) use blobs::{Glance, provenance_in};
 pub use budget::Budget;
 use cache::Bounded;
 pub use comparisons::{LoggedComparison, ReleaseComparisons};

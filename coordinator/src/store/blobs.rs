@@ -208,7 +208,7 @@ pub(super) fn read_naming(key: Vec<u8>, value: &[u8]) -> Result<Naming, StoreErr
 }
 
 /// The provenance in an envelope whose signature [`Store::namings`] has checked.
-pub(super) fn provenance_in(bytes: &[u8]) -> Option<Provenance> {
+pub(crate) fn provenance_in(bytes: &[u8]) -> Option<Provenance> {
     let envelope = Envelope::parse(bytes, BLOB_BYTES_MAX).ok()?;
     Statement::<Provenance>::parse(envelope.payload()).ok().map(|statement| statement.predicate)
 }

@@ -25,7 +25,7 @@ use quorate_verify::trust::Trust;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use super::affected::proof::{changes_of, report_of};
+use super::affected::proof::{changes_of, read_provenance, report_of};
 use crate::input::target::{Target, find_all};
 use crate::output::answer::Answer;
 use crate::output::exit::Exit;
@@ -58,6 +58,9 @@ pub(crate) struct Explanation<'a> {
     #[serde(flatten)]
     artifact: ArtifactView<'a>,
     results: Vec<SignedView<'a>>,
+    /// The steps of each operator's recipe, by the operator's name.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    steps: BTreeMap<&'a str, Vec<String>>,
     /// How the release differs from earlier ones.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     departures: Vec<SharedDeparture<'a>>,
@@ -122,6 +125,9 @@ pub(crate) async fn run(session: &Session, targets: &[Target], format: Format, p
     let (reports, diffs) = fetch_details(session, &found.assessments).await;
     let assessments = found.assessments.iter();
     let mut explanations: Vec<_> = assessments.map(|it| Explanation::of(session, it, &reports, &diffs)).collect();
+    for explanation in &mut explanations {
+        explanation.steps = fetch_steps(session, explanation.assessment).await;
+    }
     let exit = Exit::from(found.disposition());
     let stdout = match format {
         Format::Human => {
@@ -182,6 +188,18 @@ async fn fetch_details(session: &Session, assessments: &[Assessment]) -> (Report
     (reports, fetch_reports(session, assessments, changes_of).await)
 }
 
+/// Fetches the steps of the recipes. They add details only, so errors are ignored.
+async fn fetch_steps<'a>(session: &Session, assessment: &'a Assessment) -> BTreeMap<&'a str, Vec<String>> {
+    let mut all = BTreeMap::new();
+    let named = voting(assessment).filter_map(|(vote, statement)| Some((vote, statement, statement.result().provenance?)));
+    for (vote, statement, digest) in named.take(REPORTS_MAX) {
+        let bytes = session.server.blob(&digest).await.ok().flatten().unwrap_or_default();
+        let steps = read_provenance(&bytes, statement).map(|provenance| provenance.build_definition.recipe_steps()).unwrap_or_default();
+        all.extend((!steps.is_empty()).then_some((vote.name.as_str(), steps)));
+    }
+    all
+}
+
 /// The results that votes are based on.
 fn voting(assessment: &Assessment) -> impl Iterator<Item = (&Vote, &VerifiedStatement)> {
     let votes = assessment.verdict.votes.iter();
@@ -203,6 +221,7 @@ impl<'a> Explanation<'a> {
         Self {
             artifact: ArtifactView::from(assessment),
             results: voting(assessment).map(signed).collect(),
+            steps: BTreeMap::new(),
             departures: record::departures(assessment),
             people: record::people(assessment),
             changes: changes::merged(assessment, diffs),

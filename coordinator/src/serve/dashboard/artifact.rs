@@ -103,6 +103,7 @@ impl ArtifactData {
             (inputs::built_with(self.builds.as_ref()))
             (self.vote_table(verdict, answer.decision))
             (outside::render(verdict, answer.decision))
+            (evidence::recipes(self))
             (evidence::anomalies(self))
             (evidence::passes(self))
             (proof::render(self, view, site))

@@ -10,8 +10,11 @@ use quorate_proto::track_record::TrackRecord;
 use quorate_proto::{ArtifactId, Digest};
 use quorate_tally::Verdict;
 
-use crate::store::{SlotResults, Store, StoreError, VerdictView};
+use crate::store::{SlotResults, Store, StoreError, VerdictView, provenance_in};
 use crate::verdicts::built_with::BuiltWith;
+
+/// The maximum number of votes whose recipes are read.
+const RECIPES_MAX: usize = 8;
 
 /// The data of the page of one artifact.
 pub(super) struct ArtifactData {
@@ -22,6 +25,8 @@ pub(super) struct ArtifactData {
     pub(super) reports: BTreeMap<Digest, Comparison>,
     /// The account behind the verdict, with its report if that is stored.
     pub(super) account: Option<(Account, Option<Report>)>,
+    /// The steps of each recipe, with the operators that have followed it.
+    pub(super) recipes: BTreeMap<Vec<String>, Vec<String>>,
     /// What was built with the release, if the file is flagged.
     pub(super) builds: Option<BuiltWith>,
     pub(super) checkpoint: String,
@@ -46,7 +51,8 @@ impl ArtifactData {
         let checkpoint = String::from_utf8_lossy(&store.log().shown().note).into_owned();
         let account = view.as_ref().and_then(|view| account(store, &view.verdict, &found));
         let builds = view.as_ref().map_or(Ok(None), |view| BuiltWith::of_verdict(store, &view.verdict))?;
-        Ok(Self { artifact, view, found, reports, account, builds, checkpoint })
+        let recipes = view.as_ref().map(|view| recipes(store, &view.verdict, &found)).unwrap_or_default();
+        Ok(Self { artifact, view, found, reports, account, recipes, builds, checkpoint })
     }
 
     /// The track record of the result that the verdict's headline comes from.
@@ -55,6 +61,19 @@ impl ArtifactData {
         let (_, _, statement) = self.found.results.iter().find(|(_, _, one)| one.digest() == finding.result)?;
         statement.result().account.as_ref()?.track_record.as_ref()
     }
+}
+
+/// Reads the recipes of the votes. A result names its provenance by digest, so its signature covers the recipe.
+fn recipes(store: &Store, verdict: &Verdict, found: &SlotResults) -> BTreeMap<Vec<String>, Vec<String>> {
+    let mut operators: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    for vote in verdict.votes.iter().take(RECIPES_MAX) {
+        let mut results = found.results.iter().filter(|(_, _, one)| vote.results.contains(&one.digest()));
+        let provenance = results.find_map(|(_, _, one)| provenance_in(&store.blob(&one.result().provenance?).ok()??));
+        if let Some(steps) = provenance.map(|provenance| provenance.build_definition.recipe_steps()).filter(|steps| !steps.is_empty()) {
+            operators.entry(steps).or_default().push(vote.name.clone());
+        }
+    }
+    operators
 }
 
 /// Finds the account of a verdict's finding. Of the reports with this conclusion it takes the stored one that most votes name, so that

@@ -147,6 +147,21 @@ pub(super) fn anomalies(page: &ArtifactData) -> Markup {
     }
 }
 
+/// Renders the steps of the recipes that the operators have followed.
+pub(super) fn recipes(page: &ArtifactData) -> Markup {
+    html! {
+        @if !page.recipes.is_empty() {
+            section aria-labelledby="recipes" {
+                h2 id="recipes" { "How it was rebuilt" }
+                @for (steps, operators) in &page.recipes {
+                    p { "The recipe of " (words::plain(&operators.join(", "), 500)) ":" }
+                    ol { @for step in steps { li { code class="break" { (words::plain(step, 400)) } } } }
+                }
+            }
+        }
+    }
+}
+
 /// Renders the passes that removed harmless differences.
 pub(super) fn passes(page: &ArtifactData) -> Markup {
     let mut used: BTreeMap<&PassUse, usize> = BTreeMap::new();

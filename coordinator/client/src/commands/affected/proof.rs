@@ -167,7 +167,7 @@ fn matches(criteria: &Criteria, statement: &VerifiedStatement, beside: &Beside) 
 }
 
 /// Verifies provenance: it must be signed by the node that signed the result, and be about the rebuilt file.
-fn read_provenance(bytes: &[u8], statement: &VerifiedStatement) -> Result<Provenance, String> {
+pub(crate) fn read_provenance(bytes: &[u8], statement: &VerifiedStatement) -> Result<Provenance, String> {
     let bad = |what: &str| format!("provenance: {what}");
     let envelope = Envelope::parse(bytes, BLOB_BYTES_MAX).map_err(|_| bad("malformed envelope"))?;
     envelope.verify(&statement.node()).map_err(|_| bad("not signed by the node"))?;

@@ -50,6 +50,7 @@ pub(super) fn text(explanation: &Explanation<'_>, compared: &[FileComparisons], 
     if let Some(grades) = grades(&explanation.assessment.verdict) {
         line(&mut text, "independence", &grades);
     }
+    text.push_str(&recipes(&explanation.steps));
     for file in compared.iter().filter(|file| file.verdict.artifact == explanation.assessment.verdict.artifact) {
         let _ = write!(text, "\n{}", comparisons::text(file, paint));
     }
@@ -60,6 +61,22 @@ pub(super) fn text(explanation: &Explanation<'_>, compared: &[FileComparisons], 
         text.push_str(GRADES);
     }
     text + &render::what_to_do(explanation.assessment, explanation.vouch.as_ref().map(|remedy| &remedy.proposal), paint)
+}
+
+/// Lists the steps of each recipe once, with the operators that have followed it.
+fn recipes(steps: &BTreeMap<&str, Vec<String>>) -> String {
+    let mut operators: BTreeMap<&[String], Vec<String>> = BTreeMap::new();
+    for (name, steps) in steps {
+        operators.entry(steps).or_default().push(plain(name));
+    }
+    let mut text = String::new();
+    for (steps, names) in operators {
+        let _ = writeln!(text, "\nrecipe of {}", names.join(", "));
+        for (place, step) in steps.iter().enumerate() {
+            let _ = writeln!(text, "  {}. {}", place + 1, plain(step));
+        }
+    }
+    text
 }
 
 /// Lists the votes by how well their independence is proven. `None` if no vote is proven to be independent.
