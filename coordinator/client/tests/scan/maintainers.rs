@@ -83,7 +83,7 @@ fn a_tag_counts_for_the_commit_that_only_sets_the_version() {
 
 #[test]
 fn a_placeholder_version_does_not_let_the_uploader_borrow_a_tag_of_another_series() {
-    for (tag, is_passed) in [("v1.3.0", true), ("bravo-1.3.0", false)] {
+    for (tag, is_passed) in [("v1.3.0", true), ("bravo-1.3.0", false), ("1.3.0", false), ("v1.3", false), ("v1.3.0+chart", false)] {
         let mut world = with_history(Lock::Npm, true);
         let repository = world.path("forge/bravo");
         committed(&repository, &[manifest("0.0.0-development"), ("src/a.ts", "one();\n".to_owned())], 300);

@@ -97,27 +97,24 @@ pub(super) async fn is_in(blobs: &Blobs, commit: &str, folder: &str, wanted: &Wa
 /// Returns the names of all packages of the wanted one's ecosystem that have a manifest in a commit.
 pub(crate) async fn package_names(commit: &Candidate, wanted: &Wanted<'_>) -> Result<Vec<String>, GitError> {
     let entries = commit.listing().await?.unwrap_or_default().entries;
-    let manifests = manifests(&entries, "", |file| wanted.manifest.files().contains(&file));
-    let ids: Vec<_> = manifests.iter().map(|entry| entry.id.as_str()).collect();
-    let contents = CommitReader::contents(commit, &ids, MANIFEST_BYTES_MAX).await?;
-    let name = |(entry, bytes): (&Entry, Option<Vec<u8>>)| wanted.manifest.read(split(&entry.path).1, &bytes?, None)?.name;
-    Ok(manifests.into_iter().zip(contents).filter_map(name).collect())
+    let folders = folders_of(commit, &entries, wanted).await?;
+    let manifests = folders.iter().flat_map(|(_, contents)| contents);
+    Ok(manifests.filter_map(|(file, bytes)| wanted.manifest.read(file, bytes, None)?.name).collect())
 }
 
 /// Returns whether the package's own manifest in a commit has the wanted version, or inherits it from a workspace.
 pub(crate) async fn has_version(commit: &Candidate, wanted: &Wanted<'_>) -> Result<bool, GitError> {
-    let folder = commit.directory.clone().unwrap_or_default();
     let entries = commit.listing().await?.unwrap_or_default().entries;
-    let mut manifests = manifests(&entries, &folder.to_string_lossy(), |file| wanted.manifest.files().contains(&file));
-    manifests.retain(|entry| folder.starts_with(split(&entry.path).0));
+    let package = judge(&folders_of(commit, &entries, wanted).await?, wanted);
+    Ok(package.is_ok_and(|package| package.sureness == Sureness::NameAndVersion))
+}
+
+/// Reads the manifests of the wanted package's ecosystem in a commit that the search has already returned.
+async fn folders_of<'e>(commit: &Candidate, entries: &'e [Entry], wanted: &Wanted<'_>) -> Result<Vec<Folder<'e>>, GitError> {
+    let own = commit.directory.clone().unwrap_or_default();
+    let manifests = manifests(entries, &own.to_string_lossy(), |file| wanted.manifest.files().contains(&file));
     let ids: Vec<_> = manifests.iter().map(|entry| entry.id.as_str()).collect();
-    let contents = CommitReader::contents(commit, &ids, MANIFEST_BYTES_MAX).await?;
-    let all: Vec<_> = manifests.iter().zip(contents).filter_map(|(entry, bytes)| Some((split(&entry.path), bytes?))).collect();
-    Ok(all.iter().filter(|((own, _), _)| folder.as_os_str() == *own).any(|((_, file), bytes)| {
-        let workspaces = all.iter().filter(|((_, name), _)| name == file).map(|(_, bytes)| bytes.as_slice());
-        let mut versions = workspaces.filter_map(|workspace| wanted.manifest.read(file, bytes, Some(workspace))?.version);
-        versions.any(|version| wanted.versions.is_same(&version, &wanted.version))
-    }))
+    Ok(by_folder(&manifests, CommitReader::contents(commit, &ids, MANIFEST_BYTES_MAX).await?))
 }
 
 /// Selects the manifests among a commit's files. Those in the directory `first` come first, and then the shallowest.
@@ -141,7 +138,10 @@ pub(super) fn manifests<'e>(entries: &'e [Entry], first: &str, is_manifest: impl
 pub(super) async fn read_folders<'e>(blobs: &Blobs, manifests: &[&'e Entry]) -> Result<Vec<Folder<'e>>, GitError> {
     let ids: Vec<_> = manifests.iter().map(|entry| entry.id.as_str()).collect();
     blobs.fetch(&ids).await?;
-    let contents = blobs.repository.objects(&ids, MANIFEST_BYTES_MAX).await?;
+    Ok(by_folder(manifests, blobs.repository.objects(&ids, MANIFEST_BYTES_MAX).await?))
+}
+
+fn by_folder<'e>(manifests: &[&'e Entry], contents: Vec<Option<Vec<u8>>>) -> Vec<Folder<'e>> {
     let mut folders: Vec<Folder<'e>> = Vec::new();
     for (entry, content) in manifests.iter().zip(contents) {
         let (folder, file) = split(&entry.path);
@@ -152,7 +152,7 @@ pub(super) async fn read_folders<'e>(blobs: &Blobs, manifests: &[&'e Entry]) -> 
             contents.insert(file, content);
         }
     }
-    Ok(folders)
+    folders
 }
 
 /// Splits a path into its directory and its file name.

@@ -8,31 +8,26 @@ use crate::comparison::depth::Depth;
 use crate::comparison::locate::{Located, Rewrite};
 use crate::error::InspectError;
 use crate::git::has_version;
-use crate::git::tags::TagName;
+use crate::git::tags::Series;
 use crate::source::ResolveError;
 
 impl ReleaseHistory {
-    /// Returns `located` without its tag, if its manifest lacks the version and a previous release has a tag with another prefix.
+    /// Returns `located` without its tag, if its manifest lacks the version and a previous release has a tag of another series.
     pub(crate) async fn without_foreign_tag(&self, located: &Located) -> Result<Option<Located>, InspectError> {
         let Some(own) = located.candidates.first().filter(|_| located.manifest != Rewrite::Generated) else { return Ok(None) };
-        let Some(prefix) = own.source.reference.as_deref().and_then(prefix_of) else { return Ok(None) };
-        if has_version(own, &self.artifact.registry.wanted().await?).await.map_err(ResolveError::Git)? {
-            return Ok(None);
-        }
+        let Some(tag) = &own.source.reference else { return Ok(None) };
         // A settled release has looked back already if any of its code is unexplained.
         if self.depth == Depth::AllSignals {
             self.predecessors().await?;
         }
-        if self.known_previous().iter().filter_map(|previous| prefix_of(previous.tag.as_deref()?)).all(|earlier| earlier == prefix) {
+        let (wanted, previous) = (self.artifact.registry.wanted_without_members().await, self.known_previous());
+        let series = Series::of(tag, &wanted.version);
+        let mut earlier = previous.iter().filter_map(|previous| Some(Series::of(previous.tag.as_deref()?, &previous.version)));
+        if earlier.all(|earlier| earlier == series) || has_version(own, &wanted).await.map_err(ResolveError::Git)? {
             return Ok(None);
         }
         let mut untagged = located.clone();
         untagged.candidates.iter_mut().for_each(|candidate| candidate.source.reference = None);
         Ok(Some(untagged))
     }
-}
-
-/// Returns the prefix of a tag without a final `v`, so that `1.2.3` and `v1.2.4` are of one series.
-fn prefix_of(reference: &str) -> Option<&str> {
-    Some(TagName::parse(reference.trim_start_matches("refs/tags/"))?.prefix.trim_end_matches('v'))
 }
