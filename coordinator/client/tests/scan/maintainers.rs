@@ -95,6 +95,39 @@ fn a_placeholder_version_does_not_let_the_uploader_borrow_a_tag_of_another_serie
 }
 
 #[test]
+fn a_second_tag_of_another_series_does_not_hide_the_usual_one() {
+    let mut world = with_history(Lock::Npm, true);
+    let repository = world.path("forge/bravo");
+    committed(&repository, &[manifest("0.0.0-development"), ("src/a.ts", "one();\n".to_owned())], 300);
+    git(&repository, &["tag", "v1.3.0"]);
+    git(&repository, &["tag", "bravo-1.3.0"]);
+    let pin = upload(&mut world, "1.3.0", true, 5);
+    world.pin(&[pin]);
+    assert_eq!(result(&world), "pass");
+}
+
+#[test]
+fn earlier_releases_are_not_taken_for_another_product_with_the_same_versions() {
+    let mut world = World::new(Lock::Npm);
+    let repository = world.path("forge/bravo");
+    world.tag("bravo", "0.9.0", CODE, 900);
+    for (version, days) in [("1.0.0", 700), ("1.1.0", 600), ("1.2.0", 500)] {
+        for (tag, code, days) in [(format!("bravo-{version}"), "draft();\n", days + 10), (format!("v{version}"), CODE, days)] {
+            committed(&repository, &[manifest("0.0.0-development"), ("index.js", code.to_owned())], days);
+            git(&repository, &["tag", &tag]);
+        }
+        let pin = upload(&mut world, version, false, days);
+        world.pin(&[pin]);
+    }
+    committed::<&str, &str>(&world.path("project"), &[], 1);
+    committed(&repository, &[("chart.txt", "1.2.1\n")], 20);
+    git(&repository, &["tag", "bravo-1.2.1"]);
+    let pin = world.upload("bravo", "1.2.1", "reviewed();\nunreviewed();\n", 5);
+    world.pin(&[pin]);
+    assert!(result(&world).starts_with("fail"), "{}", result(&world));
+}
+
+#[test]
 fn the_uploader_cannot_borrow_an_unrelated_tag_by_choosing_its_version() {
     let result_with = |tag: &str, version| {
         let mut world = with_history(Lock::Npm, true);

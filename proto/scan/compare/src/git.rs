@@ -46,6 +46,7 @@ pub(crate) mod on_demand;
 mod ownership;
 mod revisions;
 pub mod scope;
+pub(crate) mod series;
 mod siblings;
 mod submodules;
 mod tagged;

@@ -36,6 +36,7 @@ use crate::error::{InspectError, answered};
 use crate::git::PublishedMember;
 use crate::git::address::repository;
 use crate::git::hints::SearchHints;
+use crate::git::series::UsualTags;
 use crate::git::{Upstream, Wanted};
 use crate::memory::PreviousRelease;
 use crate::registry::{Artifact, KnownVersions, ListedFile};
@@ -321,8 +322,13 @@ impl ReleaseHistory {
     }
 
     async fn search(&self, addresses: &[String]) -> Result<Located, InspectError> {
+        self.search_among(addresses, UsualTags::default()).await
+    }
+
+    async fn search_among(&self, addresses: &[String], tags: UsualTags) -> Result<Located, InspectError> {
         let wanted = self.wanted().await?;
-        let hints = SearchHints { previous_upload: self.upload_before(self.at()), accepts_rewritten_tag: self.depth == Depth::Settled };
+        let hints =
+            SearchHints { previous_upload: self.upload_before(self.at()), accepts_rewritten_tag: self.depth == Depth::Settled, tags };
         hints.apply(Box::pin(self.context.services.locate(&wanted, self.artifact.registry.attestation(), addresses))).await
     }
 
@@ -395,12 +401,7 @@ impl ReleaseHistory {
                 break;
             }
             let Some(artifact) = self.download(other).await? else { continue };
-            // Without the list of files, the search stops at the first commit with the right version, which is accurate enough for an
-            // earlier release.
-            let wanted = artifact.registry.wanted_without_members().await;
-            let addresses = places(artifact.registry.repositories());
-            let hints = SearchHints { previous_upload: self.upload_before(other.published_at), accepts_rewritten_tag: false };
-            let located = hints.apply(Box::pin(self.context.services.locate(&wanted, artifact.registry.attestation(), &addresses))).await?;
+            let located = Box::pin(self.locate_earlier(&artifact, &places(artifact.registry.repositories()))).await?;
             unread += usize::from(located.is_unread());
             limit = limit.or_else(|| located.obstacle().filter(|_| located.is_cut_short()));
             has_unversioned_prerelease |= other.is_prerelease && located.commit_match() != Some(CommitMatch::Versioned);
@@ -435,6 +436,21 @@ impl ReleaseHistory {
             });
         }
         Ok(Walk { found, has_unversioned_prerelease, limit })
+    }
+
+    /// Searches for the commit of an earlier release.
+    ///
+    /// Without the list of files, the search stops at the first commit with the right version. That is accurate enough, unless several
+    /// commits have a tag with that version, because one of them may be another product's.
+    async fn locate_earlier(&self, artifact: &Artifact, addresses: &[String]) -> Result<Located, InspectError> {
+        let (registry, services) = (&artifact.registry, &self.context.services);
+        let hints = SearchHints { previous_upload: self.upload_before(artifact.release.registry.published_at), ..SearchHints::default() };
+        let wanted = registry.wanted_without_members().await;
+        let located = hints.clone().apply(Box::pin(services.locate(&wanted, registry.attestation(), addresses))).await?;
+        if located.candidates.iter().filter(|candidate| candidate.source.reference.is_some()).count() < 2 {
+            return Ok(located);
+        }
+        hints.apply(Box::pin(services.locate(&registry.wanted().await?, registry.attestation(), addresses))).await
     }
 
     /// Downloads another release. Returns `None` if the registry no longer serves it.

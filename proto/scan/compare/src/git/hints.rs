@@ -4,17 +4,21 @@
 
 use quorate_proto::Timestamp;
 
+use super::series::UsualTags;
+
 tokio::task_local! {
     static CURRENT: SearchHints;
 }
 
 /// Hints for the search for one release's commit.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct SearchHints {
     /// When the release before this one was uploaded. The commits since then are searched first.
     pub(crate) previous_upload: Option<Timestamp>,
     /// Whether to stop at a tag that differs from the package only in manifests and documents, which release tools often rewrite.
     pub(crate) accepts_rewritten_tag: bool,
+    /// The forms of the tags that count.
+    pub(crate) tags: UsualTags,
 }
 
 impl SearchHints {
@@ -24,6 +28,6 @@ impl SearchHints {
     }
 
     pub(super) fn current() -> Self {
-        CURRENT.try_with(|hints| *hints).unwrap_or_default()
+        CURRENT.try_with(Self::clone).unwrap_or_default()
     }
 }

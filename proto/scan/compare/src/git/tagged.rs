@@ -12,7 +12,7 @@ use super::ownership::{Components, Description, Owner};
 use super::package::{Contradiction, Package, Sureness};
 use super::tags::TagName;
 use super::target::{TAGS_MAX, named_tags};
-use super::{Miss, Search, siblings};
+use super::{Miss, Search, SearchHints, siblings};
 use crate::repository::{GitError, Tag};
 
 /// The tags of a repository that have a version. Both lists have the same order.
@@ -30,7 +30,9 @@ impl Search<'_> {
         let usable = self.target.usable_tags().await?;
         let (tags, parsed) = usable.iter().filter_map(|tag| Some((tag, TagName::parse(&tag.name)?))).unzip();
         let all = VersionTags { tags, names: parsed };
-        let named = named_tags(&usable, &wanted.names, &wanted.version, wanted.versions);
+        let usual = SearchHints::current().tags;
+        let mut named = named_tags(&usable, &wanted.names, &wanted.version, wanted.versions);
+        named.retain(|tag| usual.admit(&tag.name, &wanted.version));
         self.target.fetch_tags(&named).await?;
         self.inspector.restart_clock();
         for tag in &named {
@@ -44,6 +46,7 @@ impl Search<'_> {
         let expected = siblings::expected(wanted);
         let mut others: Vec<(&Tag, TagName<'_>)> = all.tags.iter().copied().zip(all.names.iter().copied()).collect();
         others.retain(|(tag, name)| name.has_version(&wanted.version, wanted.versions) && !named.contains(tag));
+        others.retain(|(tag, _)| usual.admit(&tag.name, &wanted.version));
         others.sort_by_cached_key(|(_, name)| expected.described_by(name.prefix).unwrap_or(Description::Plain));
         self.take_prefixed(&others, &all).await
     }

@@ -99,40 +99,6 @@ impl<'a> TagName<'a> {
     }
 }
 
-/// What stays the same between the tags of one product: everything in a tag's name that does not spell the release's version.
-#[derive(Debug, PartialEq, Eq)]
-pub(crate) struct Series<'a> {
-    prefix: &'a str,
-    /// The words that follow the version, such as `chart` in `v1.2.0+chart`.
-    suffix: Vec<&'a str>,
-    /// Whether the tag omits a part of the version, as `v1.2` does for `1.2.0`.
-    is_shortened: bool,
-}
-
-impl<'a> Series<'a> {
-    /// Returns the series of a tag that the search has found for `version`.
-    pub(crate) fn of(reference: &'a str, version: &str) -> Self {
-        let tag = reference.trim_start_matches("refs/tags/");
-        let name = TagName::parse(tag).unwrap_or(TagName { prefix: tag, version: "" });
-        let (spelled, expected) = (parts(name.version), parts(version.trim_start_matches('v')).len());
-        let suffix = spelled.iter().copied().skip(expected).filter(|part| part.starts_with(char::is_alphabetic)).collect();
-        Self { prefix: tag.strip_suffix(name.version).unwrap_or(tag), suffix, is_shortened: spelled.len() < expected }
-    }
-}
-
-/// Splits a version into its numbers and words, so that `1.0rc1` and `1.0-rc.1` both have four parts.
-fn parts(version: &str) -> Vec<&str> {
-    let mut parts = Vec::new();
-    for mut rest in version.split(|c: char| !c.is_alphanumeric()) {
-        while let Some(first) = rest.chars().next() {
-            let (part, after) = rest.split_at(rest.find(|c: char| c.is_numeric() != first.is_numeric()).unwrap_or(rest.len()));
-            parts.push(part);
-            rest = after;
-        }
-    }
-    parts
-}
-
 /// Returns every way to split a tag such as `name-v1.2` into a prefix and a version.
 ///
 /// A version starts with a digit, optionally preceded by `v`, either at the start of the tag or after a separator.
@@ -155,18 +121,6 @@ mod tests {
         let semantic = matching(tags.iter().copied(), &names, version, VersionRule::Semver);
         assert!(version.contains("rc") || found == semantic, "{found:?} {semantic:?}");
         found
-    }
-
-    #[test]
-    fn a_series_is_all_of_a_tag_that_does_not_spell_the_version() {
-        let usual = Series::of("refs/tags/v1.2.0", "1.2.0");
-        for (tag, version) in [("v1.3", "1.3"), ("v2.0-rc.1", "2.0rc1"), ("v2024.07.04", "2024.7.4"), ("v1.3.0", "v1.3.0")] {
-            assert_eq!(Series::of(tag, version), usual, "{tag}");
-        }
-        for tag in ["1.3.0", "V1.3.0", "v1.3", "v1.3.0+chart", "v1.3.0-npm", "js/v1.3.0"] {
-            assert_ne!(Series::of(tag, "1.3.0"), usual, "{tag}");
-        }
-        assert_eq!(Series::of("v1.3.0+build.7", "1.3.0"), Series::of("v1.4.0+build.9", "1.4.0"));
     }
 
     #[test]

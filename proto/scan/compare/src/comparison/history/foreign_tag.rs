@@ -8,11 +8,13 @@ use crate::comparison::depth::Depth;
 use crate::comparison::locate::{Located, Rewrite};
 use crate::error::InspectError;
 use crate::git::has_version;
-use crate::git::tags::Series;
+use crate::git::series::UsualTags;
 use crate::source::ResolveError;
 
 impl ReleaseHistory {
-    /// Returns `located` without its tag, if its manifest lacks the version and a previous release has a tag of another series.
+    /// Replaces a tag whose manifest lacks the version, and whose form differs from that of the previous releases' tags.
+    ///
+    /// The result has the version's tag of the usual form if there is one, and otherwise no tag.
     pub(crate) async fn without_foreign_tag(&self, located: &Located) -> Result<Option<Located>, InspectError> {
         let Some(own) = located.candidates.first().filter(|_| located.manifest != Rewrite::Generated) else { return Ok(None) };
         let Some(tag) = &own.source.reference else { return Ok(None) };
@@ -21,10 +23,14 @@ impl ReleaseHistory {
             self.predecessors().await?;
         }
         let (wanted, previous) = (self.artifact.registry.wanted_without_members().await, self.known_previous());
-        let series = Series::of(tag, &wanted.version);
-        let mut earlier = previous.iter().filter_map(|previous| Some(Series::of(previous.tag.as_deref()?, &previous.version)));
-        if earlier.all(|earlier| earlier == series) || has_version(own, &wanted).await.map_err(ResolveError::Git)? {
+        let usual = UsualTags::of(previous.iter().filter_map(|previous| Some((previous.tag.as_deref()?, previous.version.as_str()))));
+        if usual.admit(tag, &wanted.version) || has_version(own, &wanted).await.map_err(ResolveError::Git)? {
             return Ok(None);
+        }
+        let mut other = Box::pin(self.search_among(std::slice::from_ref(&own.source.uri), usual)).await?;
+        Box::pin(self.agree_with_other_files(&mut other)).await?;
+        if other.manifest == located.manifest && other.candidates.first().is_some_and(|found| found.source.reference.is_some()) {
+            return Ok(Some(other));
         }
         let mut untagged = located.clone();
         untagged.candidates.iter_mut().for_each(|candidate| candidate.source.reference = None);
