@@ -51,6 +51,23 @@ async fn submit_build(
     submit_blob(running, provenance).await;
 }
 
+#[tokio::test]
+async fn the_page_of_a_file_shows_the_steps_of_its_recipe_as_text() {
+    let mut network = Network::new(2);
+    let place = Place::new(&network.policy(2));
+    let mut running = place.start().await;
+    let file = artifact("demo", "1.0", "");
+    let recipe = json!({ "build": [{ "run": "make <all>" }], "output": { "uses": "python/build" } });
+    for node in &mut network.nodes {
+        let with_recipe = |build: &mut BuildDefinition| drop(build.internal_parameters.insert("recipe".to_owned(), recipe.clone()));
+        submit_build(&mut running, node, &file, with_recipe, |_| {}).await;
+    }
+    running.await_state(&file.digest, "reproduced").await;
+    let page = String::from_utf8(running.get(&format!("/artifact/{}", file.digest)).await.1).unwrap();
+    let steps = r#"<ol><li><code class="break">make &lt;all&gt;</code></li><li><code class="break">python/build</code></li></ol>"#;
+    assert_eq!(page.matches(steps).count(), 1, "{page}");
+}
+
 async fn submit_blob(running: &mut Running, blob: Vec<u8>) {
     let blobs = vec![blob.into()];
     assert_eq!(running.client.submit_blobs(SubmitBlobsRequest { blobs }).await.unwrap().into_inner().taken.len(), 1);
