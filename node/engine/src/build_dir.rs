@@ -311,6 +311,11 @@ impl Failure {
         Self { phase, cause: Cause::Node, summary: shortened(&summary.into()), violations: Vec::new() }
     }
 
+    /// Names the command that has failed.
+    pub(crate) fn in_command(self, command: &str) -> Self {
+        Self { summary: shortened(&format!("`{command:.80}`: {}", self.summary)), ..self }
+    }
+
     /// Makes a failure from a command that did not end with code 0.
     pub fn of(phase: Phase, finished: &Finished, limits: &Limits) -> Self {
         let how = match finished.exit {

@@ -269,15 +269,16 @@ pub trait Ecosystem: Sync {
         attempt: &Self::Attempt,
     ) -> impl Future<Output = Result<Self::Plan, BuildError>> + Send;
 
-    /// Plans a build by a written recipe, which the inferred one completes.
-    fn plan_written(
+    /// Like [`Self::plan`], but a `written` recipe replaces parts of the inferred one. An ecosystem that plans no recipes never gets one.
+    fn plan_with(
         &self,
-        _release: &Release<Self::Facts>,
-        _candidate: &Candidate,
-        _laid_out: &LaidOut<Self::Manifest>,
-        _written: &WrittenRecipe,
+        release: &Release<Self::Facts>,
+        candidate: &Candidate,
+        laid_out: &LaidOut<Self::Manifest>,
+        attempt: &Self::Attempt,
+        _written: Option<&WrittenRecipe>,
     ) -> impl Future<Output = Result<Self::Plan, BuildError>> + Send {
-        async { Err(Failure::found(Phase::Plan, "only packages of npm, PyPI, cargo and Maven can be built by a recipe").into()) }
+        self.plan(release, candidate, laid_out, attempt)
     }
 
     /// Describes a plan for the provenance.
@@ -386,8 +387,10 @@ pub(crate) const WORKFLOW_COMMANDS: &str = "workflow-commands";
 pub(crate) const WORKFLOW_ACTION: &str = "workflow-action";
 pub(crate) const WORKFLOW_VARIABLES: &str = "workflow-variables";
 
-/// The assists of a build by a recipe from the repository, and by one from the command line.
-pub(crate) const COMMITTED_RECIPE: &str = "committed-recipe";
+/// The assist of a build by a recipe from the repository.
+pub const COMMITTED_RECIPE: &str = "committed-recipe";
+
+/// The assist of a build by a recipe from the command line.
 pub(crate) const LOCAL_RECIPE: &str = "local-recipe";
 
 /// The assist of a build that did not follow the committed recipe.

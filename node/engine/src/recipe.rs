@@ -11,7 +11,7 @@ use std::fmt;
 use std::ops::{Deref, Not};
 use std::path::{Component, Path, PathBuf};
 
-use quorate_proto::Timestamp;
+use quorate_proto::{PackageType, Timestamp};
 use serde::{Deserialize, Serialize};
 
 pub use written::{RecipeError, WrittenRecipe};
@@ -60,7 +60,7 @@ pub(crate) struct Recipe {
 
 /// The moment at which a build sees the registries.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
+#[serde(rename_all = "kebab-case", expecting = r#"expected "release", "today" or a quoted time such as "2024-01-02T03:04:05Z""#)]
 pub(crate) enum RegistryDate {
     /// The upload of the release's first file.
     #[default]
@@ -217,8 +217,6 @@ pub(crate) enum Versions {
     ForeignLock,
     /// The newest versions that the registry shows.
     Date,
-    /// The lowest version that each direct requirement allows.
-    Lowest,
 }
 
 /// A command that runs without a network. It has either a script or an action.
@@ -442,6 +440,17 @@ impl Install {
 }
 
 impl Output {
+    /// Returns the type of package that the step makes. An action has none.
+    fn kind(&self) -> Option<PackageType> {
+        match self {
+            Self::NpmPack(_) | Self::PnpmPack(_) | Self::YarnPack(_) | Self::GitArchive {} => Some(PackageType::Npm),
+            Self::Python(_) => Some(PackageType::Pypi),
+            Self::Cargo(_) => Some(PackageType::Cargo),
+            Self::Maven(_) | Self::Pom { .. } => Some(PackageType::Maven),
+            Self::ActionFiles {} => None,
+        }
+    }
+
     /// Returns the package manager and the settings of a step that packs an npm package.
     pub(crate) fn of_node(&self) -> Option<(ToolName, &NodePack)> {
         match self {

@@ -91,37 +91,6 @@ impl Crates {
             Choice::Version(version) => self.cargos().version(version.minor).await,
         }
     }
-
-    /// Plans an attempt, lets a `written` recipe replace parts of it, and gets the tools.
-    async fn prepare(
-        &self,
-        release: &Release<Facts>,
-        candidate: &Candidate,
-        laid_out: &LaidOut<Manifest>,
-        attempt: &Attempt,
-        written: Option<&WrittenRecipe>,
-    ) -> Result<Execution, BuildError> {
-        let failed = |error: &(dyn std::error::Error + 'static)| Failure::found(Phase::Plan, crate::proxy::describe(error));
-        refuse_environment(&release.settings, "a crate")?;
-        // A reviewed definition has priority over the plan's own choice.
-        let defined = release.settings.get(&Field::Tool("cargo".to_owned())).and_then(|text| text.parse().ok());
-        let cargo =
-            self.cargo(&release.facts, &defined.map_or_else(|| attempt.cargo.clone(), Choice::Version)).await.map_err(failure_of)?;
-        let basis = Basis {
-            facts: &release.facts,
-            folder: laid_out.folder.clone(),
-            manifest: &laid_out.manifest,
-            is_commit: matches!(candidate.material, Material::Commit { .. }),
-            lost_commit: lost_commit(&candidate.material, &release.facts.published).await.map_err(|error| failed(&error))?,
-            cargo: &cargo.version,
-        };
-        let plan = plan::plan(&basis, attempt).map_err(|error| failed(&error))?.following(written)?;
-        let registry = self.reader.client_for_builds(&release.package).await.map_err(|error| BuildError::Registry(error.to_string()))?;
-        let (Facts { name, version, .. }, published_at) = (&release.facts, release.registry.published_at);
-        let withheld = Withheld { name: name.clone(), version: version.clone(), digest: release.digest, published_at };
-        let subject = Subject::new(candidate, &release.file, published_at, OwnRegistry::Cargo(Arc::new(registry), withheld));
-        self.executor.prepare(plan, Subject { cargo: Some(cargo), ..subject }).await
-    }
 }
 
 impl PackageEcosystem for Crates {
@@ -181,18 +150,39 @@ impl Ecosystem for Crates {
         laid_out: &LaidOut<Manifest>,
         attempt: &Attempt,
     ) -> Result<Execution, BuildError> {
-        self.prepare(release, candidate, laid_out, attempt, None).await
+        self.plan_with(release, candidate, laid_out, attempt, None).await
     }
 
-    async fn plan_written(
+    async fn plan_with(
         &self,
         release: &Release<Facts>,
         candidate: &Candidate,
         laid_out: &LaidOut<Manifest>,
-        written: &WrittenRecipe,
+        attempt: &Attempt,
+        written: Option<&WrittenRecipe>,
     ) -> Result<Execution, BuildError> {
-        let attempt = plan::for_written(&release.facts, &laid_out.manifest, written.names(FromUpload::LockFile), self.context.toolchains);
-        self.prepare(release, candidate, laid_out, &attempt, Some(written)).await
+        let failed = |error: &(dyn std::error::Error + 'static)| Failure::found(Phase::Plan, crate::proxy::describe(error));
+        refuse_environment(&release.settings, "a crate")?;
+        let wants_lock = written.is_some_and(|written| written.names(FromUpload::LockFile));
+        let attempt = &if wants_lock { plan::with_published_lock(attempt, &release.facts, &laid_out.manifest) } else { attempt.clone() };
+        // A reviewed definition has priority over the plan's own choice.
+        let defined = release.settings.get(&Field::Tool("cargo".to_owned())).and_then(|text| text.parse().ok());
+        let cargo =
+            self.cargo(&release.facts, &defined.map_or_else(|| attempt.cargo.clone(), Choice::Version)).await.map_err(failure_of)?;
+        let basis = Basis {
+            facts: &release.facts,
+            folder: laid_out.folder.clone(),
+            manifest: &laid_out.manifest,
+            is_commit: matches!(candidate.material, Material::Commit { .. }),
+            lost_commit: lost_commit(&candidate.material, &release.facts.published).await.map_err(|error| failed(&error))?,
+            cargo: &cargo.version,
+        };
+        let plan = plan::plan(&basis, attempt).map_err(|error| failed(&error))?.following(written)?;
+        let registry = self.reader.client_for_builds(&release.package).await.map_err(|error| BuildError::Registry(error.to_string()))?;
+        let (Facts { name, version, .. }, published_at) = (&release.facts, release.registry.published_at);
+        let withheld = Withheld { name: name.clone(), version: version.clone(), digest: release.digest, published_at };
+        let subject = Subject::new(candidate, &release.file, published_at, OwnRegistry::Cargo(Arc::new(registry), withheld));
+        self.executor.prepare(plan, Subject { cargo: Some(cargo), ..subject }).await
     }
 
     fn describe(&self, execution: &Execution) -> Described {

@@ -49,22 +49,6 @@ impl Maven {
     pub fn new(context: Context) -> Self {
         Self { reader: MavenRepository::new(Arc::new(context.services())), executor: Executor::new(context.clone()), context }
     }
-
-    /// Plans an attempt, lets a `written` recipe replace parts of it, and gets the tools.
-    async fn prepare(
-        &self,
-        release: &Release<Facts>,
-        candidate: &Candidate,
-        at: &LaidOut<Project>,
-        attempt: Attempt,
-        written: Option<&WrittenRecipe>,
-    ) -> Result<Execution, BuildError> {
-        let listing = &release.facts.listing;
-        let hints = if listing.part() == Some(Part::Pom) { Hints::default() } else { Hints::of(&self.context, &listing.release).await? };
-        let plan = plan::plan(release, at, attempt, hints)?.following(written)?;
-        let registry = OwnRegistry::Maven(listing.repository.clone(), at.manifest.withheld(release));
-        self.executor.prepare(plan, Subject::new(candidate, &release.file, release.registry.published_at, registry)).await
-    }
 }
 
 impl PackageEcosystem for Maven {
@@ -131,17 +115,22 @@ impl Ecosystem for Maven {
         at: &LaidOut<Project>,
         attempt: &Attempt,
     ) -> Result<Execution, BuildError> {
-        self.prepare(release, candidate, at, *attempt, None).await
+        self.plan_with(release, candidate, at, attempt, None).await
     }
 
-    async fn plan_written(
+    async fn plan_with(
         &self,
         release: &Release<Facts>,
         candidate: &Candidate,
         at: &LaidOut<Project>,
-        written: &WrittenRecipe,
+        &attempt: &Attempt,
+        written: Option<&WrittenRecipe>,
     ) -> Result<Execution, BuildError> {
-        self.prepare(release, candidate, at, Attempt::first(&release.facts), Some(written)).await
+        let listing = &release.facts.listing;
+        let hints = if listing.part() == Some(Part::Pom) { Hints::default() } else { Hints::of(&self.context, &listing.release).await? };
+        let plan = plan::plan(release, at, attempt, hints)?.following(written)?;
+        let registry = OwnRegistry::Maven(listing.repository.clone(), at.manifest.withheld(release));
+        self.executor.prepare(plan, Subject::new(candidate, &release.file, release.registry.published_at, registry)).await
     }
 
     fn describe(&self, execution: &Execution) -> Described {

@@ -106,40 +106,6 @@ impl Npm {
         }
     }
 
-    /// Plans an attempt, lets a `written` recipe replace parts of it, and gets the tools.
-    async fn prepare(
-        &self,
-        release: &Release<Facts>,
-        candidate: &Candidate,
-        laid_out: &LaidOut<Source>,
-        attempt: Attempt,
-        written: Option<&WrittenRecipe>,
-    ) -> Result<BuildPlan, BuildError> {
-        refuse_environment(&release.settings, "an npm build")?;
-        let source = &Source { time: candidate.time.or(laid_out.time), ..laid_out.manifest.clone() };
-        self.test_zlib(release, source, attempt).await?;
-        let evidence = self.evidence(release, source);
-        let (mut plan, mut scripts) = plan::plan(evidence, attempt)?;
-        if attempt.steps == Steps::Scripts {
-            plan.assists.extend(self.unavailable_action(source).await?);
-        }
-        plan.assists.extend(Workflow::left_out(source).filter(|_| written.is_none()));
-        let plan = plan.following(written)?;
-        if attempt.steps == Steps::Written {
-            scripts = plan.recipe.build.iter().map(Command::summary).collect();
-        }
-        let Facts { name, version, .. } = &release.facts;
-        let registry = self.reader.client_for(&release.package).await.map_err(|error| BuildError::Registry(error.to_string()))?;
-        let withheld =
-            Withheld { name: name.clone(), version: version.clone(), digest: release.digest, others: release.way.without.clone() };
-        let subject = Subject::new(candidate, &release.file, release.registry.published_at, OwnRegistry::Npm(registry, withheld));
-        let has_siblings = source.folder != source.project.root || source.project.is_pnpm_workspace;
-        let shared_as = (has_siblings && release.way.is_usual()).then(|| name.to_string());
-        let execution = self.executor.prepare(plan, Subject { shared_as, ..subject }).await?;
-        let lock_file = source.project.lock.as_ref().map(|lock| lock.kind.file());
-        Ok(BuildPlan { execution, effort: attempt.effort, scripts, lock_file, zlib: evidence.zlib })
-    }
-
     /// Finds out which zlib has compressed the published file, if that can choose the node that packs.
     async fn test_zlib(&self, release: &Release<Facts>, source: &Source, attempt: Attempt) -> Result<(), BuildError> {
         let evidence = self.evidence(release, source);
@@ -246,21 +212,44 @@ impl Ecosystem for Npm {
         laid_out: &LaidOut<Source>,
         attempt: &Attempt,
     ) -> Result<BuildPlan, BuildError> {
-        self.prepare(release, candidate, laid_out, *attempt, None).await
+        self.plan_with(release, candidate, laid_out, attempt, None).await
     }
 
-    async fn plan_written(
+    async fn plan_with(
         &self,
         release: &Release<Facts>,
         candidate: &Candidate,
         laid_out: &LaidOut<Source>,
-        written: &WrittenRecipe,
+        &attempt: &Attempt,
+        written: Option<&WrittenRecipe>,
     ) -> Result<BuildPlan, BuildError> {
-        let plain = self.next_attempt(&[], release, candidate).unwrap_or(Attempt::SCRIPTS);
-        let lacks_action = self.unavailable_action(&laid_out.manifest).await?.is_some();
-        let inferred = self.hinted_attempt(&[], release, &laid_out.manifest).filter(|_| !lacks_action).unwrap_or(plain);
-        let attempt = if written.has_commands() { Attempt { steps: Steps::Written, ..plain } } else { inferred };
-        self.prepare(release, candidate, laid_out, attempt, Some(written)).await
+        refuse_environment(&release.settings, "an npm build")?;
+        let unavailable_action = self.unavailable_action(&laid_out.manifest).await?;
+        let attempt = match written {
+            Some(written) if written.has_commands() => Attempt { steps: Steps::Written, effort: Effort::Usual, ..attempt },
+            Some(_) if attempt.steps == Steps::Workflow && unavailable_action.is_some() => Attempt { steps: Steps::Scripts, ..attempt },
+            _ => attempt,
+        };
+        let source = &Source { time: candidate.time.or(laid_out.time), ..laid_out.manifest.clone() };
+        self.test_zlib(release, source, attempt).await?;
+        let evidence = self.evidence(release, source);
+        let (mut plan, mut scripts) = plan::plan(evidence, attempt)?;
+        plan.assists.extend(unavailable_action.filter(|_| attempt.steps == Steps::Scripts));
+        plan.assists.extend(Workflow::left_out(source).filter(|_| written.is_none()));
+        let plan = plan.following(written)?;
+        if attempt.steps == Steps::Written {
+            scripts = plan.recipe.build.iter().map(Command::summary).collect();
+        }
+        let Facts { name, version, .. } = &release.facts;
+        let registry = self.reader.client_for(&release.package).await.map_err(|error| BuildError::Registry(error.to_string()))?;
+        let withheld =
+            Withheld { name: name.clone(), version: version.clone(), digest: release.digest, others: release.way.without.clone() };
+        let subject = Subject::new(candidate, &release.file, release.registry.published_at, OwnRegistry::Npm(registry, withheld));
+        let has_siblings = source.folder != source.project.root || source.project.is_pnpm_workspace;
+        let shared_as = (has_siblings && release.way.is_usual()).then(|| name.to_string());
+        let execution = self.executor.prepare(plan, Subject { shared_as, ..subject }).await?;
+        let lock_file = source.project.lock.as_ref().map(|lock| lock.kind.file());
+        Ok(BuildPlan { execution, effort: attempt.effort, scripts, lock_file, zlib: evidence.zlib })
     }
 
     fn describe(&self, BuildPlan { execution, scripts, lock_file, zlib, .. }: &BuildPlan) -> Described {

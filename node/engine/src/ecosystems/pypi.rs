@@ -150,59 +150,6 @@ impl Pypi {
         let registries = self.registries(&release.package).await.map_err(|error| lost(&error))?;
         Ok(Subject::new(candidate, &release.file, Self::released_at(release), OwnRegistry::Pypi(registries, withheld)))
     }
-
-    /// Plans an attempt, lets a `written` recipe replace parts of it, and gets the tools.
-    async fn prepare(
-        &self,
-        release: &Release<Facts>,
-        candidate: &Candidate,
-        laid_out: &LaidOut<Source>,
-        attempt: Attempt,
-        written: Option<&WrittenRecipe>,
-    ) -> Result<BuildPlan, BuildError> {
-        let generator_until = if attempt.toolchain == Toolchain::AsOfGenerator { self.generator_until(release).await } else { None };
-        let Source { manifest, hints, compressed } = &laid_out.manifest;
-        let builder = Box::pin(self.builder(release, candidate)).await?;
-        let (python, is_of_workflow) = self.python(release, hints, attempt.toolchain).await?;
-        let head = candidate.head();
-        let basis = Basis {
-            facts: &release.facts.metadata,
-            target: release.facts.target,
-            file: release.file.as_str(),
-            package: release.package.name(),
-            version: release.package.version().unwrap_or_default(),
-            uploaded_at: Self::released_at(release),
-            settings: &release.settings,
-            generator_until,
-            source_kind: candidate.source.kind,
-            laid_out: &LaidOut { folder: laid_out.folder.clone(), manifest: manifest.clone(), time: laid_out.time },
-            python: &python,
-            head: head.as_ref(),
-        };
-        let mut plan = plan::plan(&basis, attempt).map_err(|error| Failure::found(Phase::Plan, error.to_string()))?;
-        let of_workflow = assist("workflow-python", &python, "the release workflow of the commit sets up this Python");
-        plan.assists.extend((is_of_workflow && builder.is_none()).then_some(of_workflow));
-        hints.apply(&mut plan, attempt.toolchain, &manifest.text);
-        if let Some(builder) = &builder {
-            builder.apply(&mut plan);
-        }
-        if !compressed.is_empty() {
-            let reason = "the published wheel has these data files of the source compressed, and the source's manifest packs such files";
-            plan.take(UploadValue::CompressedData(compressed.clone()).with([assist(
-                "compressed-data",
-                &format!("{} files", compressed.len()),
-                reason,
-            )]));
-        }
-        for taken in &mut plan.upload {
-            if let UploadValue::PythonNames(names) = &mut taken.value {
-                names.generator = unusable_generator(release);
-            }
-        }
-        let python_of_image = builder.as_ref().map(|builder| builder.python.clone());
-        let subject = Subject { python_of_image, ..self.subject(release, candidate).await? };
-        Ok(BuildPlan { execution: self.executor.prepare(plan.following(written)?, subject).await?, builder })
-    }
 }
 
 /// Returns the tool that the published file names, if the build was ordered to go without it. Only then is its name written in.
@@ -313,19 +260,61 @@ impl Ecosystem for Pypi {
         laid_out: &LaidOut<Source>,
         attempt: &Attempt,
     ) -> Result<BuildPlan, BuildError> {
-        self.prepare(release, candidate, laid_out, *attempt, None).await
+        self.plan_with(release, candidate, laid_out, attempt, None).await
     }
 
-    async fn plan_written(
+    async fn plan_with(
         &self,
         release: &Release<Facts>,
         candidate: &Candidate,
         laid_out: &LaidOut<Source>,
-        written: &WrittenRecipe,
+        &attempt: &Attempt,
+        written: Option<&WrittenRecipe>,
     ) -> Result<BuildPlan, BuildError> {
-        let plain = Attempt { route: Route::Direct, toolchain: Toolchain::AsPublished };
-        let hinted = self.hinted_attempt(&[], release, &laid_out.manifest).filter(|_| !written.has_commands());
-        self.prepare(release, candidate, laid_out, hinted.unwrap_or(plain), Some(written)).await
+        let is_replaced = attempt.toolchain == Toolchain::OfWorkflow && written.is_some_and(WrittenRecipe::has_commands);
+        let attempt = if is_replaced { Attempt { route: Route::Direct, toolchain: Toolchain::AsPublished } } else { attempt };
+        let generator_until = if attempt.toolchain == Toolchain::AsOfGenerator { self.generator_until(release).await } else { None };
+        let Source { manifest, hints, compressed } = &laid_out.manifest;
+        let builder = Box::pin(self.builder(release, candidate)).await?;
+        let (python, is_of_workflow) = self.python(release, hints, attempt.toolchain).await?;
+        let head = candidate.head();
+        let basis = Basis {
+            facts: &release.facts.metadata,
+            target: release.facts.target,
+            file: release.file.as_str(),
+            package: release.package.name(),
+            version: release.package.version().unwrap_or_default(),
+            uploaded_at: Self::released_at(release),
+            settings: &release.settings,
+            generator_until,
+            source_kind: candidate.source.kind,
+            laid_out: &LaidOut { folder: laid_out.folder.clone(), manifest: manifest.clone(), time: laid_out.time },
+            python: &python,
+            head: head.as_ref(),
+        };
+        let mut plan = plan::plan(&basis, attempt).map_err(|error| Failure::found(Phase::Plan, error.to_string()))?;
+        let of_workflow = assist("workflow-python", &python, "the release workflow of the commit sets up this Python");
+        plan.assists.extend((is_of_workflow && builder.is_none()).then_some(of_workflow));
+        hints.apply(&mut plan, attempt.toolchain, &manifest.text);
+        if let Some(builder) = &builder {
+            builder.apply(&mut plan);
+        }
+        if !compressed.is_empty() {
+            let reason = "the published wheel has these data files of the source compressed, and the source's manifest packs such files";
+            plan.take(UploadValue::CompressedData(compressed.clone()).with([assist(
+                "compressed-data",
+                &format!("{} files", compressed.len()),
+                reason,
+            )]));
+        }
+        for taken in &mut plan.upload {
+            if let UploadValue::PythonNames(names) = &mut taken.value {
+                names.generator = unusable_generator(release);
+            }
+        }
+        let python_of_image = builder.as_ref().map(|builder| builder.python.clone());
+        let subject = Subject { python_of_image, ..self.subject(release, candidate).await? };
+        Ok(BuildPlan { execution: self.executor.prepare(plan.following(written)?, subject).await?, builder })
     }
 
     fn describe(&self, BuildPlan { execution, builder }: &BuildPlan) -> Described {

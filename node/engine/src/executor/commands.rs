@@ -118,5 +118,8 @@ async fn start(session: &mut Session<'_>, command: &Command) -> Result<(), Build
         task.variables.extend(node::skipping_shell());
     }
     task.variables.extend(command.env.clone());
-    session.run(task).await
+    session.run(task).await.map_err(|error| match error {
+        BuildError::Failed(failure) => failure.in_command(&command.summary()).into(),
+        error => error,
+    })
 }

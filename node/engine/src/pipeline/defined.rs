@@ -13,76 +13,77 @@ use quorate_proto::PackageType;
 use quorate_proto::result::{Assist, Outcome, Phase};
 
 use super::fallback::lay_out;
-use super::recipes::{DEFINITION, Supplied, committed, printed, takes_no_recipe};
+use super::recipes::{DEFINITION, committed, printed, require_recipes};
 use super::record::Record;
 use super::route::Routed;
 use super::{Engine, Found, Job, RebuildError, now};
 use crate::build_dir::{BuildError, Failure};
-use crate::ecosystem::{Described, Ecosystem, Tried};
+use crate::ecosystem::{Ecosystem, Tried};
+use crate::recipe::WrittenRecipe;
 
 /// The name of an assist that reports an override which no longer fits.
 const DRIFT: &str = "definition-drift";
 
+/// The first plan that a node would build.
+#[derive(Default)]
+struct FirstPlan {
+    /// Its source and its settings, in the fields of a definition. They are known in part even if nothing could be planned.
+    settings: Settings,
+    recipe: Option<String>,
+    /// Why nothing could be planned.
+    obstacle: Option<String>,
+}
+
+/// Whether a plan follows the recipes that people have written.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Recipes {
+    Followed,
+    Ignored,
+}
+
+impl FirstPlan {
+    fn failed(obstacle: &dyn ToString) -> Self {
+        Self { obstacle: Some(obstacle.to_string()), ..Self::default() }
+    }
+}
+
 impl Engine {
     /// Infers the source and settings of a build, in the fields of a definition. Builds nothing.
     pub fn infer<'a>(&'a self, job: &'a Job) -> BoxFuture<'a, Result<Settings, RebuildError>> {
-        Box::pin(async move {
-            let job = &job.without_secret().with_chosen_file()?;
-            let infer = async {
-                match job.package.kind() {
-                    Some(PackageType::Cargo) => Box::pin(self.infer_as(&self.cargo, job)).await,
-                    Some(PackageType::Deb) => Box::pin(self.infer_as(&self.deb, job)).await,
-                    Some(PackageType::Golang) => Box::pin(self.infer_as(&self.golang, job)).await,
-                    Some(PackageType::Maven) => Box::pin(self.infer_as(&self.maven, job)).await,
-                    Some(PackageType::Npm) => Box::pin(self.infer_as(&self.npm, job)).await,
-                    Some(PackageType::Pypi) => Box::pin(self.infer_as(&self.pypi, job)).await,
-                    None => Err(RebuildError::Ecosystem(Box::new(job.package.clone()))),
-                }
-            };
-            self.inspector.scope(&job.package).run(infer).await
-        })
+        Box::pin(async move { Ok(self.plan_job(job, Recipes::Ignored).await?.settings) })
     }
 
     /// Prints the recipe of the first attempt for a package. Builds nothing.
     pub fn recipe<'a>(&'a self, job: &'a Job) -> BoxFuture<'a, Result<String, RebuildError>> {
         Box::pin(async move {
-            let job = &job.without_secret().with_chosen_file()?;
-            let plan = async {
-                match job.package.kind() {
-                    Some(PackageType::Cargo) => Box::pin(self.recipe_as(&self.cargo, job)).await,
-                    Some(PackageType::Maven) => Box::pin(self.recipe_as(&self.maven, job)).await,
-                    Some(PackageType::Npm) => Box::pin(self.recipe_as(&self.npm, job)).await,
-                    Some(PackageType::Pypi) => Box::pin(self.recipe_as(&self.pypi, job)).await,
-                    Some(PackageType::Deb | PackageType::Golang) | None => Err(takes_no_recipe(&job.package)),
-                }
-            };
-            self.inspector.scope(&job.package).run(plan).await
+            require_recipes(&job.without_secret().package)?;
+            let FirstPlan { recipe, obstacle, .. } = self.plan_job(job, Recipes::Followed).await?;
+            let package = job.without_secret().package;
+            recipe.ok_or_else(|| RebuildError::Lacking(format!("{package} has no recipe: {}", obstacle.unwrap_or_default())))
         })
     }
 
-    async fn recipe_as<E: Routed>(&self, ecosystem: &E, job: &Job) -> Result<String, RebuildError> {
-        let lacking = |reason: &str| RebuildError::Lacking(format!("{} has no recipe: {reason}", job.package));
-        let record = Record::begin(now(), E::BUILD_TYPE, self.host().await?);
-        let Found::Release(release, None) = self.look_up(ecosystem, job, &record).await? else {
-            return Err(lacking("this machine does not rebuild its file"));
+    async fn plan_job(&self, job: &Job, recipes: Recipes) -> Result<FirstPlan, RebuildError> {
+        let job = &job.without_secret().with_chosen_file()?;
+        let plan = async {
+            match job.package.kind() {
+                Some(PackageType::Cargo) => Box::pin(self.plan_as(&self.cargo, job, recipes)).await,
+                Some(PackageType::Deb) => Box::pin(self.plan_as(&self.deb, job, recipes)).await,
+                Some(PackageType::Golang) => Box::pin(self.plan_as(&self.golang, job, recipes)).await,
+                Some(PackageType::Maven) => Box::pin(self.plan_as(&self.maven, job, recipes)).await,
+                Some(PackageType::Npm) => Box::pin(self.plan_as(&self.npm, job, recipes)).await,
+                Some(PackageType::Pypi) => Box::pin(self.plan_as(&self.pypi, job, recipes)).await,
+                None => Err(RebuildError::Ecosystem(Box::new(job.package.clone()))),
+            }
         };
-        let candidate = first_candidate(ecosystem, &release).await.map_err(|error| lacking(&error.to_string()))?;
-        let supplied = match (self.recipes.find(&release.package), committed(&candidate, &release.package).await?) {
-            (Some(own), _) => Some(Arc::clone(own)),
-            (None, Some((_, Ok(supplied)))) => Some(Arc::new(supplied)),
-            (None, Some((file, Err(reason)))) => return Err(lacking(&format!("{}: {reason}", file.path.display()))),
-            (None, None) => None,
-        };
-        let (_, described) = self.first_plan(ecosystem, &release, &candidate, supplied.as_deref()).await?;
-        let described = described.map_err(|reason| lacking(&reason))?;
-        described.parameters.get("recipe").and_then(printed).ok_or_else(|| takes_no_recipe(&job.package))
+        self.inspector.scope(&job.package).run(plan).await
     }
 
-    async fn infer_as<E: Routed>(&self, ecosystem: &E, job: &Job) -> Result<Settings, RebuildError> {
+    async fn plan_as<E: Routed>(&self, ecosystem: &E, job: &Job, recipes: Recipes) -> Result<FirstPlan, RebuildError> {
         let record = Record::begin(now(), E::BUILD_TYPE, self.host().await?);
         match self.look_up(ecosystem, job, &record).await? {
-            Found::Release(release, None) => self.inferred(ecosystem, &release).await,
-            Found::Release(..) | Found::Ended(_) => Ok(Settings::new()),
+            Found::Release(release, None) => self.first_plan(ecosystem, &release, recipes).await,
+            Found::Release(..) | Found::Ended(_) => Ok(FirstPlan::failed(&"this machine does not rebuild its file")),
         }
     }
 
@@ -96,7 +97,7 @@ impl Engine {
     ) -> Result<(Release<E::Facts>, Vec<Assist>), RebuildError> {
         // What somebody ordered has priority, and is no drift.
         let (ordered, way) = (mem::take(&mut release.settings), mem::take(&mut release.way));
-        let inferred = self.inferred(ecosystem, &release).await?;
+        let inferred = self.first_plan(ecosystem, &release, Recipes::Ignored).await?.settings;
         record.lap("infer");
         let is_free = |field: &Field| !(ordered.contains_key(field) || way.newest_tools && matches!(field, Field::Tool(_)));
         let used: Vec<_> = definition.overrides.iter().filter(|change| is_free(&change.field)).collect();
@@ -107,51 +108,56 @@ impl Engine {
         Ok((release, said.chain(drifted).collect()))
     }
 
-    /// Makes the first plan that the node would build, and returns it in the fields of a definition.
-    async fn inferred<E: Ecosystem>(&self, ecosystem: &E, release: &Release<E::Facts>) -> Result<Settings, RebuildError> {
-        let Ok(candidate) = first_candidate(ecosystem, release).await else { return Ok(Settings::new()) };
-        let (folder, described) = self.first_plan(ecosystem, release, &candidate, None).await?;
-        let source = candidate.source;
-        let known = [(Field::Repository, Some(source.uri)), (Field::Commit, source.commit), (Field::Directory, folder)];
-        let known = known.into_iter().filter_map(|(field, value)| Some((field, value?)));
-        Ok(known.chain(described.unwrap_or_default().settings).collect())
-    }
-
-    /// Returns the package's directory in a source, and its first plan or the reason why it has none.
     async fn first_plan<E: Ecosystem>(
         &self,
         ecosystem: &E,
         release: &Release<E::Facts>,
-        candidate: &Candidate,
-        supplied: Option<&Supplied>,
-    ) -> Result<(Option<String>, Result<Described, String>), RebuildError> {
-        let build_dir = self.build_dir()?;
-        let laid_out = match lay_out(candidate, ecosystem, release, &build_dir).await {
+        recipes: Recipes,
+    ) -> Result<FirstPlan, RebuildError> {
+        let candidate = match first_candidate(ecosystem, release).await {
+            Ok(candidate) => candidate,
+            Err(error) => return Ok(FirstPlan::failed(&error)),
+        };
+        let supplied = match self.recipes.find(&release.package) {
+            _ if recipes == Recipes::Ignored => None,
+            Some(own) => Some(Arc::clone(own)),
+            None => match committed(&candidate, &release.package).await? {
+                Some((file, Err(reason))) => return Ok(FirstPlan::failed(&format!("{}: {reason}", file.path.display()))),
+                found => found.and_then(|(_, supplied)| supplied.ok()).map(Arc::new),
+            },
+        };
+        let (build_dir, source) = (self.build_dir()?, &candidate.source);
+        let mut settings = Settings::from([(Field::Repository, source.uri.clone())]);
+        settings.extend(source.commit.clone().map(|commit| (Field::Commit, commit)));
+        let laid_out = match lay_out(&candidate, ecosystem, release, &build_dir).await {
             Ok(laid_out) => laid_out,
-            Err(error) => return Ok((None, Err(error.to_string()))),
+            Err(error) => return Ok(FirstPlan { settings, ..FirstPlan::failed(&error) }),
         };
-        let folder = Some(laid_out.folder.to_string_lossy().into_owned());
-        let plan = match supplied {
-            Some(supplied) => ecosystem.plan_written(release, candidate, &laid_out, &supplied.recipe).await,
-            None => inferred_plan(ecosystem, release, candidate, &laid_out).await,
+        settings.insert(Field::Directory, laid_out.folder.to_string_lossy().into_owned());
+        let written = supplied.as_ref().map(|supplied| &supplied.recipe);
+        let described = match first_attempt(ecosystem, release, &candidate, &laid_out, written).await {
+            Ok(plan) => ecosystem.describe(&plan),
+            Err(error) => return Ok(FirstPlan { settings, ..FirstPlan::failed(&error) }),
         };
-        Ok((folder, plan.map(|plan| ecosystem.describe(&plan)).map_err(|error| error.to_string())))
+        settings.extend(described.settings);
+        Ok(FirstPlan { settings, recipe: described.parameters.get("recipe").and_then(printed), obstacle: None })
     }
 }
 
 /// Plans the first attempt that has a plan. A rebuild goes on in the same way if a workflow needs an action that cannot be had.
-async fn inferred_plan<E: Ecosystem>(
+async fn first_attempt<E: Ecosystem>(
     ecosystem: &E,
     release: &Release<E::Facts>,
     candidate: &Candidate,
     laid_out: &LaidOut<E::Manifest>,
+    written: Option<&WrittenRecipe>,
 ) -> Result<E::Plan, BuildError> {
     let (mut tried, mut last) = (Vec::new(), Failure::found(Phase::Plan, "the source cannot be built"));
     while let Some(attempt) =
         ecosystem.hinted_attempt(&tried, release, &laid_out.manifest).or_else(|| ecosystem.next_attempt(&tried, release, candidate))
     {
-        last = match ecosystem.plan(release, candidate, laid_out, &attempt).await {
-            Err(BuildError::Failed(failure)) => failure,
+        last = match ecosystem.plan_with(release, candidate, laid_out, &attempt, written).await {
+            Err(BuildError::Failed(failure)) if written.is_none() => failure,
             planned => return planned,
         };
         let outcome = Outcome::BuildFailed { phase: last.phase, summary: last.summary.clone() };

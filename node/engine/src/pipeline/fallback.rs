@@ -314,10 +314,7 @@ impl Engine {
         let Target { ecosystem, release, progress, .. } = target;
         let Setup { candidate, laid_out, attempt, build_dir, earlier } = *setup;
         trial.assists.extend(target.recipe.map(|supplied| supplied.assist.clone()));
-        let plan = match target.recipe {
-            Some(supplied) => ecosystem.plan_written(release, candidate, laid_out, &supplied.recipe).await,
-            None => ecosystem.plan(release, candidate, laid_out, attempt).await,
-        };
+        let plan = ecosystem.plan_with(release, candidate, laid_out, attempt, target.recipe.map(|supplied| &supplied.recipe)).await;
         record.lap("plan");
         let plan = plan?;
         trial.described = ecosystem.describe(&plan);

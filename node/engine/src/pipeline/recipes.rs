@@ -117,11 +117,10 @@ impl Engine {
 
     /// Refuses a job that would ignore the recipe of [`Self::with_recipe`].
     pub(super) fn check_local_recipe(&self, package: &Purl) -> Result<(), RebuildError> {
-        let takes_one = matches!(package.kind(), Some(PackageType::Cargo | PackageType::Maven | PackageType::Npm | PackageType::Pypi));
-        if takes_one || self.recipes.local.is_none() { Ok(()) } else { Err(takes_no_recipe(package)) }
+        if self.recipes.local.is_some() { require_recipes(package) } else { Ok(()) }
     }
 }
 
-pub(super) fn takes_no_recipe(package: &Purl) -> RebuildError {
-    RebuildError::Lacking(format!("only packages of npm, PyPI, cargo and Maven take a recipe, and {package} is none of them"))
+pub(super) fn require_recipes(package: &Purl) -> Result<(), RebuildError> {
+    RecipeDefinition::check_type(package).map_err(RebuildError::Lacking)
 }

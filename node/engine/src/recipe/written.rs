@@ -1,7 +1,6 @@
 //! Reads a recipe that a person has written, and completes it with the inferred one. Pure.
 
 use std::collections::BTreeSet;
-use std::mem::discriminant;
 use std::path::{Component, Path};
 
 use quorate_inspect::definition::RecipeDefinition;
@@ -66,11 +65,12 @@ impl WrittenRecipe {
         }
         let text = quorate_lockfile::decode_file(bytes).map_err(|error| RecipeError { line: 1, reason: error.to_string() })?;
         let at = |offset, reason| RecipeError::at(text.as_bytes(), offset, reason);
-        let malformed = |error: toml::de::Error| at(error.span().map_or(0, |span| span.start), error.message().to_owned());
+        let malformed = |error: toml::de::Error| at(offset_of(&error, &text), plain_message(&error));
         // The version comes first, so that a newer recipe is reported as too new instead of as having unknown keys.
         let Versioned { version } = toml::from_str(&text).map_err(malformed)?;
         if *version.get_ref() != VERSION {
-            let reason = format!("the recipe has version {version}, and this program reads version {VERSION}: upgrade Quorate");
+            let advice = if *version.get_ref() > VERSION { ": upgrade Quorate" } else { "" };
+            let reason = format!("the recipe has version {version}, and this program reads version {VERSION}{advice}");
             return Err(at(version.span().start, reason));
         }
         let keys: Keys = toml::from_str(&text).map_err(malformed)?;
@@ -80,7 +80,14 @@ impl WrittenRecipe {
 
     /// Parses the recipe of a build definition. An error names the line in the definition's file.
     pub fn of_definition(definition: &RecipeDefinition) -> Result<Self, RecipeError> {
-        Self::parse(definition.recipe.as_bytes()).map_err(|error| RecipeError { line: error.line + definition.lines_before, ..error })
+        let (text, kind) = (definition.recipe.as_bytes(), definition.package.kind());
+        let checked = Self::parse(text).and_then(|recipe| match recipe.keys.output.as_ref().filter(|step| step.get_ref().kind() != kind) {
+            Some(step) => {
+                Err(RecipeError::at(text, step.span().start, format!("this step does not make a file of {}", definition.package)))
+            }
+            None => Ok(recipe),
+        });
+        checked.map_err(|error| RecipeError { line: error.line + definition.lines_before, ..error })
     }
 
     /// Returns where maintainers commit a recipe, relative to the package or to a directory above it.
@@ -106,7 +113,7 @@ impl WrittenRecipe {
     pub(crate) fn over(&self, mut inferred: Recipe) -> Result<Recipe, String> {
         let Keys { registry_as_of, from_upload, source, tools, env, install, build, output, .. } = self.keys.clone();
         let output = output.map_or_else(|| inferred.output.clone(), Spanned::into_inner);
-        if !makes_same_kind(&output, &inferred.output) {
+        if output.kind() != inferred.output.kind() {
             return Err("its `[output]` makes another kind of file than the published one".to_owned());
         }
         inferred.tools.extend(tools);
@@ -140,13 +147,24 @@ impl RecipeError {
     }
 }
 
-fn without_spans<T>(steps: Vec<Spanned<T>>) -> Vec<T> {
-    steps.into_iter().map(Spanned::into_inner).collect()
+/// Returns where an error is. For a step, the parser knows only the table, so this looks there for the word that the error names.
+fn offset_of(error: &toml::de::Error, text: &str) -> usize {
+    let start = error.span().map_or(0, |span| span.start);
+    let named = error.message().strip_prefix("unknown ").and_then(|rest| rest.split('`').nth(1));
+    start + named.and_then(|word| text.get(start..)?.find(word)).unwrap_or(0)
 }
 
-fn makes_same_kind(one: &Output, other: &Output) -> bool {
-    let is_tarball = |output: &Output| output.of_node().is_some() || *output == Output::GitArchive {};
-    discriminant(one) == discriminant(other) || (is_tarball(one) && is_tarball(other))
+fn plain_message(error: &toml::de::Error) -> String {
+    match error.message() {
+        "invalid type: map, expected a sequence" => {
+            "this must be a list: begin each step with double brackets, as in `[[build]]`".to_owned()
+        }
+        message => message.to_owned(),
+    }
+}
+
+fn without_spans<T>(steps: Vec<Spanned<T>>) -> Vec<T> {
+    steps.into_iter().map(Spanned::into_inner).collect()
 }
 
 fn check_each<T>(steps: &[Spanned<T>], check: impl Fn(&T) -> Result<(), String>) -> Result<(), (usize, String)> {
@@ -249,7 +267,9 @@ mod tests {
             ("version = 1\n[[build]]\nuses = 'a/b@v1'", "line 2: name the action"),
             ("version = 1\n[[build]]\nrun = \"a\\u0000\"", "line 2: a text contains"),
             ("version = 1\n[[install]]\nuses = 'npm/ci'", "line 3: unknown variant `npm/ci`"),
-            ("version = 1\n\n[[install]]\nuses = 'npm/install'\nlock = 1", "line 3: unknown field `lock`"),
+            ("version = 1\n\n[[install]]\nuses = 'npm/install'\nlock = 1", "line 5: unknown field `lock`"),
+            ("version = 1\n[build]\nrun = 'a'", "line 2: this must be a list"),
+            ("version = 1\nregistry-as-of = 'soon'", "line 2: expected \"release\""),
             ("version = 1\nfrom-upload = ['scripts']", "line 2: unknown variant `scripts`"),
             ("version = 1\n[tools]\ndeno = '2'", "line 3: unknown variant `deno`"),
             ("version = 1\n[source]\npath = '/usr'", "line 2: `path` must be"),

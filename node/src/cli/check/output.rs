@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use quorate_engine::ecosystem::UNUSED_RECIPE;
+use quorate_engine::ecosystem::{COMMITTED_RECIPE, UNUSED_RECIPE};
 use quorate_engine::pipeline::recipe_of;
 use quorate_proto::account::Account;
 use quorate_report::text::sentence;
@@ -64,8 +64,10 @@ fn decision(answer: &Answer) -> String {
     let mut text = String::new();
     let name = &answer.file.file;
     let is_held = answer.finding.as_ref().and_then(|finding| finding.account.as_deref()).and_then(Account::departure).is_some();
+    let has_recipe = answer.finding.iter().flat_map(|finding| &finding.assists).any(|assist| assist.name == COMMITTED_RECIPE);
     let (label, words) = match answer.exit_code() {
         0 if is_held => ("ready", "will be verified, but gates will hold it for review, because it has a risk signal"),
+        0 if has_recipe => ("ready", "will be verified, but only after the cooldown if its recipe is new or changed"),
         0 => ("ready", "will be verified"),
         DIFFERENT => ("stop", "would be suspect"),
         _ => ("stop", "is not ready to be published"),

@@ -195,6 +195,9 @@ impl Definition {
         if version == WITH_RECIPE {
             return Err("it has a recipe, and no overrides".to_owned());
         }
+        if text.lines().any(|line| line.starts_with("recipe:")) {
+            return Err(format!("a definition with a recipe needs `version: {WITH_RECIPE}`"));
+        }
         let text: Text = serde_saphyr::from_str(&text).map_err(|error| error.to_string())?;
         let package: Purl = text.package.parse().map_err(|error| format!("package: {error}"))?;
         if package.version().is_none() {

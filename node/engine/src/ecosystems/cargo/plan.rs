@@ -141,11 +141,10 @@ fn compressor(line: &Line) -> String {
 /// The first way to pack with today's cargo, if somebody ordered it.
 pub const ORDERED: Attempt = Attempt { cargo: Choice::Newest, lock: Lock::Own };
 
-/// Returns the attempt that completes a written recipe. It gets the published lock file only if it asks for that by name.
-pub(super) fn for_written(facts: &Facts, manifest: &Manifest, wants_lock: bool, toolchains: ToolchainUse) -> Attempt {
-    let cargo = next_attempt(&[], facts, toolchains).map_or(Choice::Nearest, |first| first.cargo);
+/// Returns the attempt for a written recipe that asks for the published lock file.
+pub(super) fn with_published_lock(attempt: &Attempt, facts: &Facts, manifest: &Manifest) -> Attempt {
     let is_usable = !manifest.has_lock && facts.published.lock.as_deref().is_some_and(lock::is_checkable);
-    Attempt { cargo, lock: if wants_lock && is_usable { Lock::Published } else { Lock::Own } }
+    Attempt { lock: if is_usable { Lock::Published } else { Lock::Own }, ..attempt.clone() }
 }
 
 /// Chooses the next attempt from the outcomes so far.

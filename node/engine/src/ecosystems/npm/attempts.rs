@@ -80,7 +80,7 @@ fn remedies(evidence: Evidence<'_>, last: &Tried<Attempt>) -> Vec<Attempt> {
     };
     let other_packer = Some(Attempt { rank: attempt.rank + 1, ..*attempt }).filter(|next| next.rank < pairs);
     let workflow = Attempt { steps: Steps::Workflow, effort: Effort::Usual, ..*attempt };
-    let may_follow_workflow = attempt.view != View::TodayNeeded;
+    let may_follow_workflow = attempt.view != View::TodayNeeded && attempt.rank == 0;
     match outcome {
         _ if *cause == Some(Cause::Stopped) => Vec::new(),
         Outcome::BuildFailed { phase: Phase::Fetch, .. } if *cause == Some(Cause::ExitCode) => other_installations(*attempt),
@@ -94,9 +94,8 @@ fn remedies(evidence: Evidence<'_>, last: &Tried<Attempt>) -> Vec<Attempt> {
             Vec::from_iter(other_packer)
         }
         Outcome::Different { differences, .. } => {
-            let lowest = (attempt.view == View::Today).then_some(Attempt { view: View::TodayLowest, ..*attempt });
-            let by_cause = if packer_may_explain(evidence, differences) { other_packer } else { lowest };
-            may_follow_workflow.then_some(workflow).into_iter().chain(by_cause).collect()
+            let other_packer = other_packer.filter(|_| packer_may_explain(evidence, differences));
+            may_follow_workflow.then_some(workflow).into_iter().chain(other_packer).collect()
         }
         _ => Vec::new(),
     }
@@ -111,9 +110,9 @@ fn other_installations(attempt: Attempt) -> Vec<Attempt> {
     for_package.into_iter().chain(views.map(|view| Attempt { view, ..by_npm })).collect()
 }
 
-/// Returns whether another npm may pack other files. It neither makes nor changes any, apart from the manifest and `.gitignore`.
+/// Returns whether another npm may remove every difference. It neither makes nor changes any file, apart from the manifest and `.gitignore`.
 fn packer_may_explain(evidence: Evidence<'_>, differences: &DifferenceList) -> bool {
-    differences.members.iter().any(|difference| {
+    differences.members.iter().all(|difference| {
         let path = difference.member.split_once('/').map_or("", |(_, path)| path);
         match difference.class {
             _ if path == "package.json" || path.ends_with(IGNORE_FILE) => true,

@@ -55,8 +55,11 @@ impl Hints {
         let found = in_jobs(&|command| builds(command, target) && command.folder == folder)
             .or_else(|| in_jobs(&|command| builds(command, target) && is_here(command)))
             .or_else(|| in_jobs(&is_build_script))
-            .or_else(|| publications.first().map(|first| (&first.job, &first.publish)));
-        found.map(|(job, build)| Self::before(job, build)).unwrap_or_default()
+            .map(|(job, build)| Self::before(job, build));
+        // An action may build, in another job than the one that uploads.
+        let by_action =
+            || jobs().find_map(|job| job.steps.iter().position(is_building_action).map(|place| Self::before_action(job, place)));
+        found.or_else(by_action).or_else(|| publications.first().map(|first| Self::before(&first.job, &first.publish))).unwrap_or_default()
     }
 
     /// Reads a job up to the command `build`, or all of it if it lacks that command.
@@ -80,6 +83,12 @@ impl Hints {
             python: job.tools.get(&Tool::Python).and_then(minor),
             is_through_source: (has(build, &["-m", "build"]) || has(build, &["uv", "build"])) && !has_any(build, &["--wheel", "-w"]),
         }
+    }
+
+    /// Reads a job up to its step number `place`, which builds as the common front ends do.
+    fn before_action(job: &Job, place: usize) -> Self {
+        let build = Command { variables: job.steps[place].variables.clone(), ..Command::default() };
+        Self { is_through_source: true, ..Self::before(&Job { steps: job.steps[..place].to_vec(), ..job.clone() }, &build) }
     }
 
     /// Whether there are hints besides those of the first attempt. `manifests` is the text of the package's manifests.
@@ -130,6 +139,10 @@ fn builds(command: &Command, target: Target) -> bool {
     let source = has_any(command, &["--sdist", "-s", "sdist"]);
     let is_wanted = if target == Target::Wheel { wheel || !source } else { source || !wheel };
     is_wanted && (is_build || has(command, &["pip", "wheel"]) || has(command, &["setup.py"]) && (wheel || source))
+}
+
+fn is_building_action(step: &Step) -> bool {
+    matches!(&step.work, Work::Uses { action, .. } if action.contains("build") && action.contains("python"))
 }
 
 /// Whether a command is `make dist`, `scripts/build` or the like.
@@ -196,6 +209,15 @@ mod tests {
         assert_eq!(which(&steps, Target::Wheel, "plugins/other"), "other");
         assert_eq!(which(&[steps[0], steps[2], "run: WHICH=pure python setup.py bdist_wheel"], Target::Wheel, ""), "pure");
         assert_eq!(which(&["run: WHICH=script scripts/build"], Target::Wheel, ""), "script");
+    }
+
+    #[test]
+    fn the_commands_before_an_action_that_builds_in_another_job_run() {
+        let text = "jobs:\n  make:\n    steps:\n    - run: scripts/translate.sh\n    - uses: demo/build-python-package@v2\n    - run: rm a\n  \
+                    out:\n    needs: make\n    steps:\n    - run: twine upload dist/*\n";
+        let found = crate::workflow::publications_in(&[PathBuf::new()], PackageType::Pypi, &|_| Some(text.to_owned()));
+        let scripts = Hints::of(&found, Target::Wheel, Path::new("")).scripts;
+        assert_eq!(scripts.iter().map(|script| script.run.as_str()).collect::<Vec<_>>(), ["scripts/translate.sh"]);
     }
 
     #[test]

@@ -41,7 +41,7 @@ pub(in crate::executor) async fn run(session: &mut Session<'_>, step: &Install) 
     let directories: Vec<&Path> = [Some(&step.directory), step.further_lock.as_ref()].into_iter().flatten().map(|it| &**it).collect();
     let lock = npm_lock::read(&session.dir.source(), &directories, name)?;
     let versions = step.versions.unwrap_or(if lock.is_some() { Versions::Lock } else { Versions::Date });
-    if let Some(lock) = lock.as_ref().filter(|_| matches!(versions, Versions::Date | Versions::Lowest)) {
+    if let Some(lock) = lock.as_ref().filter(|_| versions == Versions::Date) {
         session.progress.notes.assists.push(assist(UNUSED_LOCK, lock.kind.file(), "the date determines the versions in its place"));
     }
     let installation = Installation { step, client, versions, lock };
@@ -137,7 +137,7 @@ impl Installation<'_> {
         let mut argv: Vec<String> = if only.is_empty() {
             let hidden = self.lock.as_ref().filter(|_| self.versions == Versions::ForeignLock).map_or("", |lock| lock.kind.file());
             let options = json!({
-                "lowest": self.versions == Versions::Lowest, "locked": is_locked, "without": omit,
+                "locked": is_locked, "without": omit,
                 "package": packages.first().map(|package| self.relative(package)), "whole": other_packages,
             });
             ["sh", "-c", include_str!("scripts/install-npm.sh"), "sh", hidden, &options.to_string()].map(str::to_owned).into()

@@ -6,9 +6,9 @@ use std::os::unix::fs::symlink;
 use std::path::Path;
 
 use quorate_proto::Digest;
-use quorate_proto::result::{Assist, Tool};
+use quorate_proto::result::{Assist, Phase, Tool};
 
-use crate::build_dir::BuildError;
+use crate::build_dir::{BuildError, Failure};
 use crate::ecosystem::{Context, NEAREST_TOOLCHAIN, ToolchainUse, assist, tool};
 use crate::environment::Python;
 use crate::proxy::describe;
@@ -36,8 +36,11 @@ impl Interpreter {
         if machine.version.starts_with(&format!("{wanted}.")) {
             return Ok(own);
         }
-        let is_offered = wanted.strip_prefix("3.").and_then(|minor| minor.parse().ok()).is_some_and(|minor| MINORS.contains(&minor));
-        if is_offered && context.toolchains == ToolchainUse::Exact {
+        if !wanted.strip_prefix("3.").and_then(|minor| minor.parse().ok()).is_some_and(|minor| MINORS.contains(&minor)) {
+            let reason = format!("`[tools]` needs a version of Python from 3.{} on, such as \"3.12\", and has {stated:?}", MINORS.start());
+            return Err(Failure::found(Phase::Plan, reason).into());
+        }
+        if context.toolchains == ToolchainUse::Exact {
             match context.downloads().get(Kind::Python, &wanted).await {
                 Ok(toolchain) => return Ok(Self::of(toolchain, &wanted)),
                 Err(DownloadError::Unpack(error)) => return Err(error.into()),

@@ -49,15 +49,22 @@ impl RecipeDefinition {
     pub(super) fn parse(path: PathBuf, text: &str, digest: Digest) -> Result<Self, String> {
         let RecipeText { package, versions, reason, recipe, .. } = serde_saphyr::from_str(text).map_err(|error| error.to_string())?;
         let package: Purl = package.parse().map_err(|error| format!("package: {error}"))?;
-        let takes_recipe = matches!(package.kind(), Some(PackageType::Cargo | PackageType::Maven | PackageType::Npm | PackageType::Pypi));
-        if package.version().is_some() || !takes_recipe {
-            return Err("package: name a package of npm, PyPI, cargo or Maven without a version, and write its versions under `versions`"
-                .to_owned());
+        Self::check_type(&package).map_err(|reason| format!("package: {reason}"))?;
+        if package.version().is_some() {
+            return Err("package: name the package without a version, and write its versions under `versions`".to_owned());
         }
         let has_number = versions.contains(|letter: char| letter.is_ascii_digit());
         let versions = versions.parse().ok().filter(|_| has_number).ok_or("versions: write a version, or a range such as `>=1.2, <2`")?;
         let lines_before = text.lines().position(|line| line.starts_with("recipe:")).map_or(0, |place| place + 1);
         Ok(Self { path, package, versions, reason: super::checked_reason(&reason)?, recipe, lines_before, digest })
+    }
+
+    /// Refuses a package whose type takes no written recipe.
+    pub fn check_type(package: &Purl) -> Result<(), String> {
+        match package.kind() {
+            Some(PackageType::Cargo | PackageType::Maven | PackageType::Npm | PackageType::Pypi) => Ok(()),
+            _ => Err(format!("only packages of npm, PyPI, cargo and Maven take a recipe, and {package} is none of them")),
+        }
     }
 
     /// Returns whether the recipe is for this release.

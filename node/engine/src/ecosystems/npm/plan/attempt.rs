@@ -58,10 +58,6 @@ pub(crate) enum View {
     Today,
     /// All versions of today, because somebody ordered that. A lock file still chooses among them.
     Ordered,
-    /// All versions of today, but the lowest one that each direct requirement allows.
-    ///
-    /// Publishers raise their requirements when they update their build tools, so the lowest version is often the one that they used.
-    TodayLowest,
     /// All versions of today, but only the packages that the scripts call. Other requirements may need the very artifact that is hidden.
     TodayNeeded,
 }
@@ -84,7 +80,6 @@ impl fmt::Display for Attempt {
             View::Unlocked => "as-of-publication-unlocked",
             View::Today => "today",
             View::Ordered => "ordered-today",
-            View::TodayLowest => "today-lowest",
             View::TodayNeeded => "today-needed",
         };
         let installer = match self.installer {

@@ -45,10 +45,8 @@ pub(super) fn plan(
     assists: &mut Vec<Assist>,
 ) -> Result<Option<Installation>, Failure> {
     let project = &source.project;
-    match (attempt.view, &project.lock) {
-        (View::TodayLowest, Some(_)) => return Err(Failure::found(Phase::Plan, "the lock file already fixes all versions")),
-        (View::Unlocked, None) => return Err(Failure::found(Phase::Plan, "the source has no lock file")),
-        _ => {}
+    if attempt.view == View::Unlocked && project.lock.is_none() {
+        return Err(Failure::found(Phase::Plan, "the source has no lock file"));
     }
     let is_run = !needs.commands.scripts.is_empty() || needs.commands.has_free_commands();
     let own = needs.manager.clone().filter(|manager| needs.packer.manager().is_none_or(|packs| packs == *manager));
@@ -111,10 +109,7 @@ fn by_npm(source: &Source, attempt: Attempt, needs: &Needs<'_>, step: &mut NodeI
         let reason = "some requirements could not be installed, so only the packages that scripts call are";
         assists.push(assist("called-packages", &step.only.join(" "), reason));
     }
-    if attempt.view == View::TodayLowest {
-        let reason = "the versions from before the publication could not be installed, and the newest gave other contents";
-        assists.push(assist("lowest-build-tools", "the lowest that the source allows", reason));
-    } else if matches!(attempt.view, View::Today | View::TodayNeeded) {
+    if matches!(attempt.view, View::Today | View::TodayNeeded) {
         assists.push(assist("newest-build-tools", "today's", "the versions from before the publication could not be installed"));
     }
     // npm's own lock file always installs the whole workspace.
@@ -122,7 +117,7 @@ fn by_npm(source: &Source, attempt: Attempt, needs: &Needs<'_>, step: &mut NodeI
         (step.packages, step.other_packages) = (vec![Directory::of(&source.folder)], attempt.effort != Effort::Least);
     }
     let may_narrow = attempt.effort == Effort::Least && !needs.is_cleaned && !is_bundling(source) && step.only.is_empty();
-    if may_narrow && matches!(versions, Versions::Date | Versions::Lowest) && !steps.is_empty() {
+    if may_narrow && versions == Versions::Date && !steps.is_empty() {
         narrow(source, needs.commands, step, assists);
     }
 }
@@ -144,7 +139,7 @@ fn narrow(Source { project, files, .. }: &Source, commands: &Commands<'_>, step:
 
 /// Decides whether a lock file determines the versions that npm installs.
 fn versions(project: &Project, view: View, assists: &mut Vec<Assist>) -> Versions {
-    let Some(lock) = &project.lock else { return if view == View::TodayLowest { Versions::Lowest } else { Versions::Date } };
+    let Some(lock) = &project.lock else { return Versions::Date };
     let fits_npm = lock.kind.is_npms() && project.is_locked();
     if view == View::Unlocked || (fits_npm && !matches!(view, View::AsOfPublication | View::Ordered)) {
         return Versions::Date;

@@ -9,7 +9,6 @@ const KINDS = ['dependencies', 'devDependencies', 'optionalDependencies', 'peerD
 const FOLDERS_MAX = 2000;
 // Watches files on macOS. npm refuses to install it elsewhere, and nothing is built with it.
 const OF_MACOS = 'fsevents';
-// `lowest`: install the lowest version of each range instead of the newest.
 // `locked`: a lock file of npm determines the versions, so the manifests must still fit it.
 // `package`: the folder of the package to build, if its own scripts build it. Other packages are left out, unless it needs them.
 // `whole`: no package is left out.
@@ -63,8 +62,6 @@ function isPackage(place) {
 
 // Translates a range in the manifest of `folder` for npm; null if npm cannot install it.
 function rewritten(range, folder) {
-  const least = OPTIONS.lowest && /^[~^](\d+\.\d+\.\d+(?:-[\w.]+)?)$/.exec(range);
-  if (least) return least[1];
   if (/^(workspace|catalog):/.test(range)) return '*';
   const local = /^(?:file|link|portal):(.*)/.exec(range);
   if (local) return folder === null || isPackage(path.resolve(folder, local[1])) ? `file:${local[1]}` : null;

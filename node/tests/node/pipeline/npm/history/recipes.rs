@@ -69,9 +69,11 @@ async fn a_changed_recipe_that_does_not_work_leaves_the_result_of_inference() {
     let without = newest(&package([None; 3], "", 1).await).await;
     assert!(!without.outcome.reproduces());
     let differing = "version = 1\n[[build]]\nrun = 'mkdir dist; echo other > dist/out.js'\n";
-    for (recipe, expected) in
-        [(differing, "it is new or changed"), ("version = 1\n[[build]]\nrun = 'false'", "its build failed"), ("\nversion = 7", "line 2: ")]
-    {
+    for (recipe, expected) in [
+        (differing, "it is new or changed"),
+        ("version = 1\n[[build]]\nrun = 'false'", "its build failed: `false`: ended"),
+        ("\nversion = 7", "line 2: "),
+    ] {
         let finding = newest(&package([Some(RECIPE), Some(RECIPE), Some(recipe)], "", 1).await).await;
         assert!(reason(&finding, "unused-recipe").is_some_and(|reason| reason.starts_with(expected)), "{:?}", finding.assists);
         assert_eq!((conclusion(&finding), finding.outcome.class()), (conclusion(&without), without.outcome.class()), "{recipe}");
@@ -110,6 +112,8 @@ async fn a_definition_applies_to_its_range_and_the_result_names_it() {
     }
     let Err(RebuildError::Lacking(error)) = engine("version = 1\nbuilds = []") else { panic!("the recipe is malformed") };
     assert!(error.contains("demo.yaml: line 7: unknown field `builds`"), "{error}");
+    let Err(RebuildError::Lacking(error)) = engine("version = 1\n[output]\nuses = 'cargo/package'") else { panic!("it makes a crate") };
+    assert!(error.contains("line 7: this step does not make a file of pkg:npm/demo"), "{error}");
 }
 
 #[tokio::test]
