@@ -87,6 +87,7 @@ pub use revisions::Revisions;
 pub(crate) use revisions::refs::Reach;
 pub use signature::SourceKeys;
 use target::Target;
+pub(crate) use target::named_tags;
 pub use upstream::{TaggedTree, Upstream};
 pub use version::VersionRule;
 

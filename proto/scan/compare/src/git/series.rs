@@ -2,9 +2,13 @@
 
 use super::tags::TagName;
 
-/// The forms that most of the previous releases' tags have. Without such tags, every form is usual.
+/// The tags that have the version of one release, each with its commit.
+#[derive(Clone, Debug)]
+pub(crate) struct ReleaseTags(Vec<(Series, String)>);
+
+/// The tags of the previous releases, nearest first. A form is usual if most of those releases have it, so one mistyped tag changes nothing.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct UsualTags(Vec<Series>);
+pub(crate) struct UsualTags(pub(crate) Vec<ReleaseTags>);
 
 /// Everything in a tag's name that does not spell the release's version.
 #[derive(Clone, Debug)]
@@ -16,19 +20,45 @@ struct Series {
     is_shortened: bool,
 }
 
-impl UsualTags {
-    /// Takes the tag and the version of each previous release. The majority decides, so that one mistyped tag changes nothing.
-    pub(crate) fn of<'a>(previous: impl Iterator<Item = (&'a str, &'a str)>) -> Self {
-        let all: Vec<_> = previous.map(|(tag, version)| Series::of(tag, version)).collect();
-        let count = |one: &Series| all.iter().filter(|other| one.has_words_of(other)).count();
-        let most = all.iter().map(count).max();
-        Self(all.iter().filter(|one| Some(count(one)) == most).cloned().collect())
+impl ReleaseTags {
+    /// Takes the name and the commit of each tag.
+    pub(crate) fn of<'a>(tags: impl Iterator<Item = (&'a str, &'a str)>, version: &str) -> Self {
+        Self(tags.map(|(name, commit)| (Series::of(name, version), commit.to_owned())).collect())
     }
 
-    /// Returns whether a tag that the search has found for `version` has a usual form.
+    fn commit_of(&self, form: &Series) -> Option<&String> {
+        self.0.iter().find(|(own, _)| own.has_words_of(form)).map(|(_, commit)| commit)
+    }
+}
+
+impl UsualTags {
+    /// Returns whether a tag that the search has found for `version` has a usual form. If no form is usual, any earlier one will do.
     pub(crate) fn admit(&self, tag: &str, version: &str) -> bool {
-        let own = Series::of(tag, version);
-        self.0.is_empty() || self.0.iter().any(|usual| usual.has_words_of(&own) && (usual.is_shortened || !own.is_shortened))
+        let (own, has_usual) = (Series::of(tag, version), self.usual().next().is_some());
+        let is_known = self.forms().any(|form| form.has_words_of(&own) && (form.is_shortened || !own.is_shortened));
+        self.0.is_empty() || (is_known && (self.is_usual(&own) || !has_usual))
+    }
+
+    /// Returns whether a release has a tag for each usual form, or for another form that has stood on the same commit.
+    ///
+    /// Usual forms on different commits are those of different products, and nothing shows which of them is the package.
+    pub(crate) fn are_continued_by(&self, release: &ReleaseTags) -> bool {
+        self.usual().all(|form| {
+            let Some((nearest, commit)) = self.0.iter().find_map(|tags| Some((tags, tags.commit_of(form)?))) else { return true };
+            nearest.0.iter().any(|(alias, other)| other == commit && release.commit_of(alias).is_some())
+        })
+    }
+
+    fn forms(&self) -> impl Iterator<Item = &Series> {
+        self.0.iter().flat_map(|tags| &tags.0).map(|(form, _)| form)
+    }
+
+    fn usual(&self) -> impl Iterator<Item = &Series> {
+        self.forms().filter(|form| self.is_usual(form))
+    }
+
+    fn is_usual(&self, form: &Series) -> bool {
+        2 * self.0.iter().filter(|tags| tags.commit_of(form).is_some()).count() > self.0.len()
     }
 }
 
@@ -56,9 +86,28 @@ fn words(version: &str) -> impl Iterator<Item = &str> {
 mod tests {
     use super::*;
 
+    /// Tags that are joined by `=` stand on one commit.
+    fn tags(names: &str, version: &str) -> ReleaseTags {
+        ReleaseTags::of(names.split(' ').flat_map(|commit| commit.split('=').map(move |name| (name, commit))), version)
+    }
+
+    fn usual(previous: &[(&str, &str)]) -> UsualTags {
+        UsualTags(previous.iter().map(|(names, version)| tags(names, version)).collect())
+    }
+
+    #[test]
+    fn a_release_needs_every_usual_form_unless_they_are_names_of_one_commit() {
+        let of_two_products = usual(&[("v1.1.0 1.1.0", "1.1.0"), ("v1.0.0 1.0.0", "1.0.0")]);
+        let doubled = usual(&[("v1.1.0=1.1.0", "1.1.0"), ("v1.0.0=1.0.0", "1.0.0")]);
+        for (names, is_of_both) in [("1.2.0", false), ("v1.2.0", false), ("v1.2.0 1.2.0", true)] {
+            assert_eq!(of_two_products.are_continued_by(&tags(names, "1.2.0")), is_of_both, "{names}");
+            assert!(doubled.are_continued_by(&tags(names, "1.2.0")), "{names}");
+        }
+    }
+
     #[test]
     fn a_tag_needs_the_prefix_and_the_suffix_of_most_earlier_ones() {
-        let usual = UsualTags::of([("refs/tags/v1.2.0", "1.2.0"), ("1.1.0", "1.1.0"), ("v1.0.0", "1.0.0")].into_iter());
+        let usual = usual(&[("refs/tags/v1.2.0", "1.2.0"), ("1.1.0", "1.1.0"), ("v1.0.0", "1.0.0")]);
         for (tag, version) in [("v1.3", "1.3"), ("v2.0-rc.1", "2.0rc1"), ("v2024.07.04", "2024.7.4"), ("v1.2.0-1", "1.2.0.post1")] {
             assert!(usual.admit(tag, version), "{tag}");
         }
@@ -69,7 +118,7 @@ mod tests {
 
     #[test]
     fn a_project_may_omit_a_final_zero_if_it_has_done_so_before() {
-        let usual = UsualTags::of([("v1.1.1", "1.1.1"), ("v1.1", "1.1.0")].into_iter());
+        let usual = usual(&[("v1.1.1", "1.1.1"), ("v1.1", "1.1.0")]);
         assert!(usual.admit("v1.2", "1.2.0") && usual.admit("v1.2.1", "1.2.1"));
     }
 }

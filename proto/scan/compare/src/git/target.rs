@@ -339,7 +339,7 @@ fn refspecs_of_missing(tags: &[Tag], held: &[Tag]) -> Vec<String> {
 }
 
 /// Selects the tags that have `version` and either one of `names` or no name, best match first.
-pub(super) fn named_tags(all: &[Tag], names: &[String], version: &str, rule: VersionRule) -> Vec<Tag> {
+pub(crate) fn named_tags(all: &[Tag], names: &[String], version: &str, rule: VersionRule) -> Vec<Tag> {
     let best = tags::matching(all.iter().map(|tag| tag.name.as_str()), names, version, rule);
     best.into_iter().filter_map(|name| all.iter().find(|tag| tag.name == name).cloned()).take(TAGS_MAX).collect()
 }

@@ -87,9 +87,19 @@ impl GitAccess {
         Ok(!target.tags(&release.names, &release.version, release.rule).await?.is_empty())
     }
 
+    /// Returns the tags of the repository at `address`. Fetches nothing but the list.
+    pub(crate) async fn listed_tags(
+        &self,
+        address: &str,
+        published_at: Option<Timestamp>,
+        cache: &Cache,
+    ) -> Result<Vec<Tag>, ResolveError> {
+        Ok(self.locate(address, published_at, cache).await?.usable_tags().await?)
+    }
+
     /// Returns the versions of the `wanted` package for which the repository at `address` lists a tag. Fetches nothing but the list.
     pub(crate) async fn tagged_versions(&self, address: &str, wanted: &Wanted<'_>, cache: &Cache) -> Result<Vec<String>, ResolveError> {
-        let all = self.locate(address, wanted.published_at, cache).await?.usable_tags().await?;
+        let all = self.listed_tags(address, wanted.published_at, cache).await?;
         let version_of = |tag: &Tag| {
             let version = TagName::parse(&tag.name)?.version;
             let is_own = !tags::matching(std::iter::once(tag.name.as_str()), &wanted.names, version, wanted.versions).is_empty();

@@ -7,8 +7,8 @@ use super::ReleaseHistory;
 use crate::comparison::depth::Depth;
 use crate::comparison::locate::{Located, Rewrite};
 use crate::error::InspectError;
-use crate::git::has_version;
-use crate::git::series::UsualTags;
+use crate::git::series::{ReleaseTags, UsualTags};
+use crate::git::{has_version, named_tags};
 use crate::source::ResolveError;
 
 impl ReleaseHistory {
@@ -23,14 +23,26 @@ impl ReleaseHistory {
             self.predecessors().await?;
         }
         let (wanted, previous) = (self.artifact.registry.wanted_without_members().await, self.known_previous());
-        let usual = UsualTags::of(previous.iter().filter_map(|previous| Some((previous.tag.as_deref()?, previous.version.as_str()))));
-        if usual.admit(tag, &wanted.version) || has_version(own, &wanted).await.map_err(ResolveError::Git)? {
+        if previous.iter().all(|previous| previous.tag.is_none()) || has_version(own, &wanted).await.map_err(ResolveError::Git)? {
             return Ok(None);
         }
-        let mut other = Box::pin(self.search_among(std::slice::from_ref(&own.source.uri), usual)).await?;
-        Box::pin(self.agree_with_other_files(&mut other)).await?;
-        if other.manifest == located.manifest && other.candidates.first().is_some_and(|found| found.source.reference.is_some()) {
-            return Ok(Some(other));
+        let services = &self.context.services;
+        let listed = services.git.listed_tags(&own.source.uri, self.at(), &services.cache).await?;
+        let tags_of = |version: &str, found: &str, commit: &str| {
+            let named = named_tags(&listed, &wanted.names, version, wanted.versions);
+            ReleaseTags::of(named.iter().map(|tag| (tag.name.as_str(), tag.commit.as_str())).chain([(found, commit)]), version)
+        };
+        let usual = UsualTags(previous.iter().filter_map(|one| Some(tags_of(&one.version, one.tag.as_deref()?, &one.commit))).collect());
+        let is_continued = |tag: &str| usual.are_continued_by(&tags_of(&wanted.version, tag, ""));
+        if !usual.admit(tag, &wanted.version) {
+            let mut other = Box::pin(self.search_among(std::slice::from_ref(&own.source.uri), usual.clone())).await?;
+            Box::pin(self.agree_with_other_files(&mut other)).await?;
+            let other_tag = other.candidates.first().and_then(|found| found.source.reference.as_deref());
+            if other.manifest == located.manifest && other_tag.is_some_and(is_continued) {
+                return Ok(Some(other));
+            }
+        } else if is_continued(tag) {
+            return Ok(None);
         }
         let mut untagged = located.clone();
         untagged.candidates.iter_mut().for_each(|candidate| candidate.source.reference = None);
