@@ -6,7 +6,7 @@ use super::tags::TagName;
 #[derive(Clone, Debug)]
 pub(crate) struct ReleaseTags(Vec<(Series, String)>);
 
-/// The tags of the previous releases, nearest first. A form is usual if most of those releases have it, so one mistyped tag changes nothing.
+/// The tags of the previous releases. Without any, every form is usual.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct UsualTags(pub(crate) Vec<ReleaseTags>);
 
@@ -26,39 +26,25 @@ impl ReleaseTags {
         Self(tags.map(|(name, commit)| (Series::of(name, version), commit.to_owned())).collect())
     }
 
-    fn commit_of(&self, form: &Series) -> Option<&String> {
-        self.0.iter().find(|(own, _)| own.has_words_of(form)).map(|(_, commit)| commit)
+    fn has(&self, form: &Series) -> bool {
+        self.0.iter().any(|(own, _)| own.has_words_of(form))
     }
 }
 
 impl UsualTags {
-    /// Returns whether a tag that the search has found for `version` has a usual form. If no form is usual, any earlier one will do.
+    /// Returns whether a tag that the search has found for `version` has the form of an earlier one.
     pub(crate) fn admit(&self, tag: &str, version: &str) -> bool {
-        let (own, has_usual) = (Series::of(tag, version), self.usual().next().is_some());
-        let is_known = self.forms().any(|form| form.has_words_of(&own) && (form.is_shortened || !own.is_shortened));
-        self.0.is_empty() || (is_known && (self.is_usual(&own) || !has_usual))
+        let (own, mut forms) = (Series::of(tag, version), self.0.iter().flat_map(|tags| &tags.0));
+        self.0.is_empty() || forms.any(|(form, _)| form.has_words_of(&own) && (form.is_shortened || !own.is_shortened))
     }
 
-    /// Returns whether a release has a tag for each usual form, or for another form that has stood on the same commit.
+    /// Returns whether a release is tagged like one of the previous releases: it has a form of each commit that had that one's version.
     ///
-    /// Usual forms on different commits are those of different products, and nothing shows which of them is the package.
+    /// Tags on different commits are those of different products, and nothing shows which of them is the package.
     pub(crate) fn are_continued_by(&self, release: &ReleaseTags) -> bool {
-        self.usual().all(|form| {
-            let Some((nearest, commit)) = self.0.iter().find_map(|tags| Some((tags, tags.commit_of(form)?))) else { return true };
-            nearest.0.iter().any(|(alias, other)| other == commit && release.commit_of(alias).is_some())
+        self.0.iter().any(|ReleaseTags(earlier)| {
+            earlier.iter().all(|(_, commit)| earlier.iter().any(|(form, other)| other == commit && release.has(form)))
         })
-    }
-
-    fn forms(&self) -> impl Iterator<Item = &Series> {
-        self.0.iter().flat_map(|tags| &tags.0).map(|(form, _)| form)
-    }
-
-    fn usual(&self) -> impl Iterator<Item = &Series> {
-        self.forms().filter(|form| self.is_usual(form))
-    }
-
-    fn is_usual(&self, form: &Series) -> bool {
-        2 * self.0.iter().filter(|tags| tags.commit_of(form).is_some()).count() > self.0.len()
     }
 }
 
@@ -106,9 +92,11 @@ mod tests {
     }
 
     #[test]
-    fn a_tag_needs_the_prefix_and_the_suffix_of_most_earlier_ones() {
-        let usual = usual(&[("refs/tags/v1.2.0", "1.2.0"), ("1.1.0", "1.1.0"), ("v1.0.0", "1.0.0")]);
-        for (tag, version) in [("v1.3", "1.3"), ("v2.0-rc.1", "2.0rc1"), ("v2024.07.04", "2024.7.4"), ("v1.2.0-1", "1.2.0.post1")] {
+    fn a_tag_needs_the_prefix_and_the_suffix_of_an_earlier_one() {
+        let usual = usual(&[("refs/tags/v1.2.0", "1.2.0"), ("rel-1.1.0", "1.1.0"), ("v1.0.0", "1.0.0")]);
+        for (tag, version) in
+            [("v1.3", "1.3"), ("rel-1.3.0", "1.3.0"), ("v2.0-rc.1", "2.0rc1"), ("v2024.07.04", "2024.7.4"), ("v1.2.0-1", "1.2.0.post1")]
+        {
             assert!(usual.admit(tag, version), "{tag}");
         }
         for tag in ["1.3.0", "V1.3.0", "v1.3", "v1.3.0+chart", "v1.3.0-npm", "js/v1.3.0"] {
