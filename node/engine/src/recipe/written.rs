@@ -1,6 +1,6 @@
 //! Reads a recipe that a person has written, and completes it with the inferred one. Pure.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Component, Path};
 
 use quorate_inspect::definition::RecipeDefinition;
@@ -10,7 +10,7 @@ use serde::Deserialize;
 use serde::de::IgnoredAny;
 use toml::Spanned;
 
-use super::{Command, FromUpload, Install, Output, Recipe, RegistryDate, SourceLayout, ToolVersions, VERSION, Variables};
+use super::{Command, FromUpload, Install, Output, Recipe, RegistryDate, SourceLayout, ToolName, VERSION, Variables};
 
 /// The maximum number of steps in each of the lists `install` and `build`.
 const STEPS_MAX: usize = 64;
@@ -46,7 +46,7 @@ struct Keys {
     from_upload: Option<BTreeSet<FromUpload>>,
     source: Option<Spanned<SourceLayout>>,
     #[serde(default)]
-    tools: ToolVersions,
+    tools: BTreeMap<ToolName, Spanned<String>>,
     env: Option<Spanned<Variables>>,
     install: Option<Vec<Spanned<Install>>>,
     build: Option<Vec<Spanned<Command>>>,
@@ -116,7 +116,7 @@ impl WrittenRecipe {
         if output.kind() != inferred.output.kind() {
             return Err("its `[output]` makes another kind of file than the published one".to_owned());
         }
-        inferred.tools.extend(tools);
+        inferred.tools.extend(tools.into_iter().map(|(name, version)| (name, version.into_inner())));
         inferred.env.extend(env.map(Spanned::into_inner).unwrap_or_default());
         Ok(Recipe {
             registry_as_of: registry_as_of.unwrap_or(inferred.registry_as_of),
@@ -133,11 +133,14 @@ impl WrittenRecipe {
 impl Keys {
     /// Returns the offset and the description of the first problem.
     fn check(&self) -> Result<(), (usize, String)> {
+        for (name, version) in &self.tools {
+            check_version(*name, version.get_ref()).map_err(|reason| (version.span().start, reason))?;
+        }
         check_each(self.install.as_deref().unwrap_or_default(), check_install)?;
         check_each(self.build.as_deref().unwrap_or_default(), check_command)?;
         check_each(self.source.as_slice(), |source| source.path.as_deref().map_or(Ok(()), check_source_path))?;
         check_each(self.env.as_slice(), check_variables)?;
-        check_each(self.output.as_slice(), |output| check_texts(&toml::Value::try_from(output).map_err(|error| error.to_string())?))
+        check_each(self.output.as_slice(), check_output)
     }
 }
 
@@ -149,9 +152,9 @@ impl RecipeError {
 
 /// Returns where an error is. For a step, the parser knows only the table, so this looks there for the word that the error names.
 fn offset_of(error: &toml::de::Error, text: &str) -> usize {
-    let start = error.span().map_or(0, |span| span.start);
-    let named = error.message().strip_prefix("unknown ").and_then(|rest| rest.split('`').nth(1));
-    start + named.and_then(|word| text.get(start..)?.find(word)).unwrap_or(0)
+    let (start, message) = (error.span().map_or(0, |span| span.start), error.message());
+    let table = text.get(start..).filter(|rest| rest.starts_with('[') && !message.starts_with("missing "));
+    start + table.and_then(|table| table.find(message.split(['`', '"']).nth(1)?)).unwrap_or(0)
 }
 
 fn plain_message(error: &toml::de::Error) -> String {
@@ -159,6 +162,9 @@ fn plain_message(error: &toml::de::Error) -> String {
         "invalid type: map, expected a sequence" => {
             "this must be a list: begin each step with double brackets, as in `[[build]]`".to_owned()
         }
+        "duplicate key" => "this key is already set: remove the earlier one, such as `build = []`".to_owned(),
+        message if message.ends_with("expected a string") => format!("{message}: put the value in quotes"),
+        message if message.ends_with("expected struct Command") => "write each command as `[[build]]`, with the key `run`".to_owned(),
         message => message.to_owned(),
     }
 }
@@ -174,10 +180,28 @@ fn check_each<T>(steps: &[Spanned<T>], check: impl Fn(&T) -> Result<(), String>)
     steps.iter().try_for_each(|step| check(step.get_ref()).map_err(|reason| (step.span().start, reason)))
 }
 
+/// Refuses a range or a part of a version, because the executor would read it as another version.
+fn check_version(name: ToolName, version: &str) -> Result<(), String> {
+    let numbers = version.split('.').map(str::parse).collect::<Result<Vec<u64>, _>>().map_or(0, |numbers| numbers.len());
+    let (is_valid, example) = match name {
+        ToolName::Node | ToolName::Npm | ToolName::Pnpm | ToolName::Yarn | ToolName::Bun => {
+            (numbers == 1 || semver::Version::parse(version).is_ok(), r#"a major version such as "10", or an exact one such as "10.2.0""#)
+        }
+        ToolName::Python => (numbers == 2 || numbers == 3, r#"a version such as "3.12""#),
+        _ => return Ok(()),
+    };
+    is_valid.then_some(()).ok_or_else(|| format!("{name} needs {example}, and has {version:?}"))
+}
+
 fn check_install(step: &Install) -> Result<(), String> {
     if let Some(option) = step.of_node().and_then(|(_, step)| step.only.iter().find(|name| name.starts_with('-'))) {
         return Err(format!("{option:?} is not the name of a package"));
     }
+    check_texts(&toml::Value::try_from(step).map_err(|error| error.to_string())?)
+}
+
+fn check_output(step: &Output) -> Result<(), String> {
+    step.of_node().iter().flat_map(|(_, step)| &step.tools).try_for_each(|(name, version)| check_version(*name, version))?;
     check_texts(&toml::Value::try_from(step).map_err(|error| error.to_string())?)
 }
 
@@ -272,6 +296,13 @@ mod tests {
             ("version = 1\nregistry-as-of = 'soon'", "line 2: expected \"release\""),
             ("version = 1\nfrom-upload = ['scripts']", "line 2: unknown variant `scripts`"),
             ("version = 1\n[tools]\ndeno = '2'", "line 3: unknown variant `deno`"),
+            ("version = 1\n[tools]\nnpm = '10'\nnode = '22.11'", "line 4: node needs a major version"),
+            ("version = 1\n[tools]\npnpm = '>=9'", "line 3: pnpm needs a major version"),
+            ("version = 1\n[tools]\npython = '3'", "line 3: python needs a version such as"),
+            ("version = 1\n[tools]\nnode = 22", "line 3: invalid type: integer `22`, expected a string: put"),
+            ("version = 1\nbuild = []\n[[build]]\nrun = 'a'", "line 3: this key is already set"),
+            ("version = 1\nbuild = ['make']", "line 2: write each command as"),
+            ("version = 1\n[[install]]\nuses = 'go/download'\n[[install]]\nuses = 'npm/install'\ndirectory = '../a'", "line 6: "),
             ("version = 1\n[source]\npath = '/usr'", "line 2: `path` must be"),
             ("version = 1\n[env]\n'A=B' = 'c'", "line 2: \"A=B\" is not"),
             (&large, "line 3: a recipe may have at most 65536 bytes"),

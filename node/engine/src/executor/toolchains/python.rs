@@ -37,7 +37,7 @@ impl Interpreter {
             return Ok(own);
         }
         if !wanted.strip_prefix("3.").and_then(|minor| minor.parse().ok()).is_some_and(|minor| MINORS.contains(&minor)) {
-            let reason = format!("`[tools]` needs a version of Python from 3.{} on, such as \"3.12\", and has {stated:?}", MINORS.start());
+            let reason = format!("`[tools]` needs a released version of Python from 3.{} on, and has {stated:?}", MINORS.start());
             return Err(Failure::found(Phase::Plan, reason).into());
         }
         if context.toolchains == ToolchainUse::Exact {
