@@ -19,7 +19,7 @@ const DRIFTED: u8 = 1;
 pub(crate) enum Command {
     /// Compare build definitions with the settings that the node infers now, without building
     ///
-    /// Exit code 1 means that an inferred setting has changed since the definition was reviewed.
+    /// A recipe is only checked for its form. Exit code 1 means that an inferred setting has changed since the definition was reviewed.
     Check(Args),
 }
 
@@ -42,6 +42,9 @@ pub(crate) async fn run(command: Command) -> anyhow::Result<ExitCode> {
     let engine = args.engine.engine(scratch.path())?;
     let mut views = Vec::new();
     for (file, definition) in args.files.iter().zip(&definitions) {
+        if file.extension().is_none_or(|extension| extension != "yaml") {
+            eprintln!("warning: nodes ignore {}, because its name does not end in .yaml", file.display());
+        }
         let definition = match definition {
             DefinitionFile::Overrides(definition) => definition,
             DefinitionFile::Recipe(definition) => {

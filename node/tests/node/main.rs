@@ -5,6 +5,7 @@ mod counted;
 mod crates;
 mod daemon;
 mod debian;
+mod definition;
 mod environment;
 mod git_ladder;
 mod peer;
