@@ -324,6 +324,11 @@ pub(crate) trait PackageEcosystem: Ecosystem<Listing: Clone, Facts: Clone> {
         false
     }
 
+    /// Returns whether the file can be built only if the node runs the project's own build tool.
+    fn needs_build_tool(_: &Release<Self::Facts>) -> bool {
+        true
+    }
+
     /// A release in the form that the source comparison takes.
     fn artifact(&self, release: &Release<Self::Facts>) -> Artifact {
         Artifact::new(self.reader(), release.clone())
@@ -398,6 +403,9 @@ pub const UNUSED_RECIPE: &str = "unused-recipe";
 
 /// The assist of a build that lacked requirements of the source.
 pub(crate) const LEFT_OUT_REQUIREMENTS: &str = "left-out-requirements";
+
+/// The assist of a jar that was compiled without the project's build tool.
+pub(crate) const JAVAC_ONLY: &str = "javac-only";
 
 /// The assist of a build that lacked an action of the release workflow.
 pub(crate) const LEFT_OUT_ACTION: &str = "left-out-action";

@@ -12,6 +12,7 @@
 pub(crate) mod cargo;
 mod commands;
 pub(crate) mod go;
+pub(crate) mod jar;
 pub(crate) mod maven;
 pub(crate) mod npm;
 pub mod npm_lock;
@@ -127,6 +128,8 @@ impl Executor {
                 install_and_build(session).await?;
                 maven::fetch(session, step).await
             }
+            // The key of a stage does not cover the dependencies that the upload names.
+            Output::Jar { .. } => install(session).await,
             _ if recipe.install.is_empty() => Ok(()),
             _ => {
                 session.progress.stages = self.stages.lease(&subject.candidate.source, dir, &["src", "tools"]).await;
@@ -207,6 +210,7 @@ async fn install(session: &mut Session<'_>) -> Result<(), BuildError> {
         match step {
             Install::Go {} => go::download(session).await?,
             Install::Cargo { directories } => cargo::compiler::fetch(session, directories).await?,
+            Install::Jars { artifacts } => Box::pin(jar::class_path::download(session, artifacts)).await?,
             // They go into the backend's environment, together with its own requirements.
             Install::Pip { .. } if matches!(session.recipe.output, Output::Python(_)) => {}
             Install::Pip { .. } => return Err(Failure::found(Phase::Plan, "`pip/install` works only with `python/build`").into()),
@@ -231,6 +235,7 @@ async fn finish_in(session: &mut Session<'_>) -> Result<Built, BuildError> {
         Output::Cargo(step) => cargo::package(session, step).await,
         Output::Maven(step) => maven::package(session, step).await,
         Output::Pom { directory } => maven::pom(session, directory),
+        Output::Jar { directory } => jar::pack(session, directory).await,
         Output::ActionFiles {} => Err(Failure::found(Phase::Plan, "`action/files` makes no file").into()),
     }
 }

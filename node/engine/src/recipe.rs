@@ -42,7 +42,8 @@ pub(crate) struct Recipe {
     #[serde(default, skip_serializing_if = "is_default")]
     pub(crate) source: SourceLayout,
     /// The versions of `node`, `npm`, `pnpm`, `yarn`, `bun`, `python`, `cargo`, `go`, `java` and `maven`. A major version stands for its
-    /// newest release. `rust` adds the machine's cargo and rustc.
+    /// newest release, and the nearest one replaces a version that the registry lacks. Python's third number is ignored. `rust` adds the
+    /// machine's cargo and rustc.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) tools: ToolVersions,
     /// The variables of the commands and the output.
@@ -88,7 +89,7 @@ pub(crate) enum FromUpload {
     FileModes,
     /// That the POM was published with other line endings.
     LineEndings,
-    /// Which of the workspace's licence files were published.
+    /// Which of the repository's licence files and other documents were published.
     Licences,
     /// Harmless changes to the manifest, such as removed development fields, or a sibling's version in place of `workspace:^`.
     ManifestEdits,
@@ -100,6 +101,10 @@ pub(crate) enum FromUpload {
     CompressedData,
     /// The published `Cargo.lock`, if the repository has none. cargo checks every line of it.
     LockFile,
+    /// The dependencies in the published POM.
+    Dependencies,
+    /// A jar's entries for directories, its `pom.properties`, and its `MANIFEST.MF` if the build scripts name every class that it starts.
+    JarMetadata,
 }
 
 /// The form in which a build gets its source.
@@ -179,6 +184,12 @@ pub(crate) enum Install {
     /// Downloads the crates that the manifests in the list `directories` require.
     #[serde(rename = "cargo/fetch")]
     Cargo { directories: Vec<Directory> },
+    /// Downloads the list `artifacts`, each as `group:artifact:version`, and their dependencies into `/build/tools/jars`.
+    #[serde(rename = "maven/download")]
+    Jars {
+        #[serde(default)]
+        artifacts: Vec<String>,
+    },
 }
 
 /// An installation by one of the package managers of Node.js.
@@ -277,6 +288,9 @@ pub(crate) enum Output {
     /// Takes the POM in `directory`, as it is committed.
     #[serde(rename = "maven/pom")]
     Pom { directory: Directory },
+    /// Packs all files in `directory` as a jar.
+    #[serde(rename = "jar/pack")]
+    Jar { directory: Directory },
     /// The files of the tree itself, as an action runs them.
     #[serde(rename = "action/files")]
     ActionFiles {},
@@ -429,7 +443,7 @@ impl Install {
             Self::Pnpm(step) => Some((ToolName::Pnpm, step)),
             Self::Yarn(step) => Some((ToolName::Yarn, step)),
             Self::Bun(step) => Some((ToolName::Bun, step)),
-            Self::Pip { .. } | Self::Go {} | Self::Cargo { .. } => None,
+            Self::Pip { .. } | Self::Go {} | Self::Cargo { .. } | Self::Jars { .. } => None,
         }
     }
 
@@ -446,7 +460,7 @@ impl Output {
             Self::NpmPack(_) | Self::PnpmPack(_) | Self::YarnPack(_) | Self::GitArchive {} => Some(PackageType::Npm),
             Self::Python(_) => Some(PackageType::Pypi),
             Self::Cargo(_) => Some(PackageType::Cargo),
-            Self::Maven(_) | Self::Pom { .. } => Some(PackageType::Maven),
+            Self::Maven(_) | Self::Pom { .. } | Self::Jar { .. } => Some(PackageType::Maven),
             Self::ActionFiles {} => None,
         }
     }

@@ -14,6 +14,7 @@ mod golang;
 mod history;
 mod images;
 pub(crate) mod index;
+mod javac;
 mod joins;
 mod left;
 mod maven;

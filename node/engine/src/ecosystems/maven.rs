@@ -1,6 +1,8 @@
 //! Rebuilds the jars, source jars and POMs of a Maven repository. Implements `docs/spec/build-types.md`, section "Maven".
 
+mod attempts;
 mod hints;
+mod javac;
 mod plan;
 pub mod watch;
 
@@ -30,8 +32,10 @@ use crate::executor::{Execution, Executor};
 use crate::fetch::Inputs;
 use crate::rebuild::Built;
 use crate::recipe::{Output, ToolName, WrittenRecipe};
+use attempts::Attempt;
 use hints::Hints;
-use plan::{Attempt, Project};
+use javac::Library;
+use plan::Project;
 
 /// The key of a copy of Reproducible Central's folder `content` among the configured registries.
 pub const HINTS: &str = "buildspecs";
@@ -56,6 +60,10 @@ impl PackageEcosystem for Maven {
 
     fn reader(&self) -> &MavenRepository {
         &self.reader
+    }
+
+    fn needs_build_tool(release: &Release<Facts>) -> bool {
+        release.facts.listing.part() != Some(Part::Jar)
     }
 
     fn weight_of_other_tools(published: &Contents, rebuilt: &Contents, assists: &[Assist]) -> Option<DifferenceWeight> {
@@ -98,14 +106,25 @@ impl Ecosystem for Maven {
         self.reader.commits(release).await
     }
 
-    fn find(&self, _: &Release<Facts>, candidate: &Candidate, tree: &Path) -> Result<(PathBuf, Project), ResolveError> {
+    fn find(&self, release: &Release<Facts>, candidate: &Candidate, tree: &Path) -> Result<(PathBuf, Project), ResolveError> {
         let folder = candidate.directory.clone().unwrap_or_default();
-        let project = Project::read(tree, &folder)?;
+        let library = (!Self::needs_build_tool(release))
+            .then(|| Library::read(&release.path, &release.facts.listing.release.version, tree))
+            .transpose()?;
+        let project = Project::read(tree, &folder, library)?;
         Ok((folder, project))
     }
 
     fn next_attempt(&self, tried: &[Tried<Attempt>], release: &Release<Facts>, _: &Candidate) -> Option<Attempt> {
-        plan::next_attempt(tried, &release.facts)
+        attempts::by_maven(tried, &release.facts)
+    }
+
+    fn hinted_attempt(&self, tried: &[Tried<Attempt>], release: &Release<Facts>, project: &Project) -> Option<Attempt> {
+        attempts::by_javac(tried, &release.facts, project)
+    }
+
+    fn reusable_attempts(&self) -> Vec<Attempt> {
+        javac::JDKS.map(Attempt::Javac).into()
     }
 
     async fn plan(
@@ -127,15 +146,23 @@ impl Ecosystem for Maven {
         written: Option<&WrittenRecipe>,
     ) -> Result<Execution, BuildError> {
         let listing = &release.facts.listing;
-        let hints = if listing.part() == Some(Part::Pom) { Hints::default() } else { Hints::of(&self.context, &listing.release).await? };
-        let plan = plan::plan(release, at, attempt, hints)?.following(written)?;
+        let plan = match attempt {
+            Attempt::Maven(run) if listing.part() == Some(Part::Pom) => plan::plan(release, at, run, Hints::default())?,
+            Attempt::Maven(run) => plan::plan(release, at, run, Hints::of(&self.context, &listing.release).await?)?,
+            Attempt::Javac(jdk) => javac::plan(release, at.manifest.library.as_ref(), jdk)?,
+        };
+        let plan = plan.following(written)?;
         let registry = OwnRegistry::Maven(listing.repository.clone(), at.manifest.withheld(release));
         self.executor.prepare(plan, Subject::new(candidate, &release.file, release.registry.published_at, registry)).await
     }
 
     fn describe(&self, execution: &Execution) -> Described {
-        let Output::Maven(step) = &execution.recipe.output else { return execution.describe(POM.to_owned(), Map::new()) };
         let [java, maven] = [ToolName::Java, ToolName::Maven].map(|name| execution.recipe.tools.get(&name).cloned().unwrap_or_default());
+        let step = match &execution.recipe.output {
+            Output::Maven(step) => step,
+            Output::Jar { .. } => return execution.describe(format!("javac {java}"), object(json!({ "java": java }))),
+            _ => return execution.describe(POM.to_owned(), Map::new()),
+        };
         let runs = 1 + u8::from(step.twice);
         let parameters = json!({ "java": java, "maven": maven, "options": step.java_options, "arguments": step.arguments, "runs": runs });
         let described = execution.describe(format!("Maven {maven}, JDK {java}"), object(parameters));

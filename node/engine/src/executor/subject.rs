@@ -7,8 +7,10 @@ use quorate_inspect::registry::pypi::release::Names;
 use quorate_inspect::source::Candidate;
 use quorate_proto::result::{Assist, Phase};
 use quorate_proto::{FileName, Timestamp};
+use quorate_rules::packaging::maven::pom::Coordinates;
 use serde::Serialize;
 
+use super::jar::JarMetadata;
 use super::proxies;
 use super::toolchains::cargo::Cargo;
 use crate::build_dir::Failure;
@@ -99,6 +101,11 @@ pub(crate) enum UploadValue {
     CompressedData(Vec<PathBuf>),
     /// The published `Cargo.lock` and its directory. cargo checks every line of it.
     LockFile(PathBuf, Vec<u8>),
+    /// The release whose POM names the dependencies.
+    Dependencies(Coordinates),
+    JarMetadata(JarMetadata),
+    /// The documents of the tree that were published in a jar, by their names there.
+    JarDocuments(BTreeMap<String, PathBuf>),
 }
 
 /// The names of the published files. They choose among the directories that a build has made, and can start a command of the recipe.
@@ -193,12 +200,14 @@ impl UploadValue {
             Self::UnchangedFiles(_) => FromUpload::UnchangedFiles,
             Self::PlainModes => FromUpload::FileModes,
             Self::OtherLineEndings => FromUpload::LineEndings,
-            Self::Licences(_) => FromUpload::Licences,
+            Self::Licences(_) | Self::JarDocuments(_) => FromUpload::Licences,
             Self::PackageJsonEdits(_) | Self::CargoManifests(_) => FromUpload::ManifestEdits,
             Self::DependencyOrder(_) => FromUpload::DependencyOrder,
             Self::TopFolder(_) | Self::PythonNames(_) => FromUpload::Names,
             Self::CompressedData(_) => FromUpload::CompressedData,
             Self::LockFile(..) => FromUpload::LockFile,
+            Self::Dependencies(_) => FromUpload::Dependencies,
+            Self::JarMetadata(_) => FromUpload::JarMetadata,
         }
     }
 

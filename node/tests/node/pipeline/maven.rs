@@ -101,15 +101,13 @@ async fn a_changed_jar_is_accused_unless_another_jdk_may_have_made_it() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_release_of_gradle_is_not_built_but_its_sources_are_accounted_for() {
+async fn the_source_jar_of_a_release_of_gradle_is_not_built_but_is_accounted_for() {
     let site = Site::serve("", String::new()).await;
     site.commit(&[("build.gradle", "plugins { id 'java' }\n"), (SOURCE, CODE)], &["v1.1"]);
     site.write(&file("1.1", ".pom"), pom("1.1"));
     let jar = |name: &str, content: &[u8]| {
         repacked(b"PK\x05\x06\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0", |all| all.push((name.to_owned(), content.into())))
     };
-    site.write(&file("1.1", ".jar"), jar("org/example/Demo.class", b"\xca\xfe\xba\xbe\0"));
-    assert_eq!(site.answer(&[RELEASE]).await, "3 not-attempted not-rebuilt");
     for (code, expected) in [(CODE, "3 not-attempted not-rebuilt"), (&CODE.replace("honest", "hijack"), "1 not-attempted unexplained-code")]
     {
         site.write(&file("1.1", "-sources.jar"), jar("org/example/Demo.java", code.as_bytes()));

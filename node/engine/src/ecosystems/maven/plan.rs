@@ -14,6 +14,7 @@ use quorate_rules::packaging::maven::pom::{Coordinates, POM, POM_BYTES_MAX, Pom}
 use quorate_rules::packaging::maven::{MANIFEST, POM_WRITERS};
 
 use super::hints::Hints;
+use super::javac::Library;
 use super::{Facts, Part};
 use crate::build_dir::{Cause, Failure};
 use crate::ecosystem::{Tried, assist, refuse_environment};
@@ -49,7 +50,7 @@ const SKIPPED: [&str; 13] = [
 /// One way to run Maven.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[expect(clippy::struct_excessive_bools, reason = "independent switches")]
-pub struct Attempt {
+pub struct MavenRun {
     /// Whether tests are compiled. They never run.
     tests: bool,
     old_maven: bool,
@@ -72,16 +73,18 @@ pub struct Project {
     options: Vec<String>,
     /// The topmost POM and all modules below it.
     modules: Vec<Coordinates>,
+    /// The sources of the published classes. `None` for other files than the main jar.
+    pub(super) library: Option<Library>,
 }
 
-impl Attempt {
+impl MavenRun {
     pub(super) fn first(facts: &Facts) -> Self {
         let is_sources = facts.listing.part() == Some(Part::Sources);
         Self { tests: false, old_maven: false, twice: facts.published.was_packed_twice, release: is_sources }
     }
 }
 
-impl fmt::Display for Attempt {
+impl fmt::Display for MavenRun {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let words =
             [(true, "package"), (self.tests, " tests"), (self.old_maven, " old-maven"), (self.twice, " twice"), (self.release, " release")];
@@ -90,7 +93,7 @@ impl fmt::Display for Attempt {
 }
 
 impl Project {
-    pub(super) fn read(tree: &Path, folder: &Path) -> std::io::Result<Self> {
+    pub(super) fn read(tree: &Path, folder: &Path, library: Option<Library>) -> std::io::Result<Self> {
         let (mut root, mut writes_pom) = (folder.to_owned(), false);
         for above in folder.ancestors() {
             let Some(text) = tree::read(tree, above.join(POM), POM_BYTES_MAX)? else { continue };
@@ -102,7 +105,11 @@ impl Project {
         let options = tree::read(tree, root.join(".mvn/jvm.config"), POM_BYTES_MAX)?.unwrap_or_default();
         let options = String::from_utf8_lossy(&options).split_whitespace().map(str::to_owned).collect();
         let modules = modules_below(tree, &root)?;
-        Ok(Self { pom: tree::read(tree, folder.join(POM), POM_BYTES_MAX)?, root, writes_pom, options, modules })
+        Ok(Self { pom: tree::read(tree, folder.join(POM), POM_BYTES_MAX)?, root, writes_pom, options, modules, library })
+    }
+
+    pub(super) fn has_pom(&self) -> bool {
+        self.pom.is_some()
     }
 
     pub(super) fn withheld(&self, release: &Release<Facts>) -> Withheld {
@@ -125,25 +132,25 @@ fn modules_below(tree: &Path, root: &Path) -> std::io::Result<Vec<Coordinates>> 
     Ok(modules)
 }
 
-pub(super) fn next_attempt(tried: &[Tried<Attempt>], facts: &Facts) -> Option<Attempt> {
+pub(super) fn next_attempt(tried: &[Tried<MavenRun>], facts: &Facts) -> Option<MavenRun> {
     let is_sources = facts.listing.part() == Some(Part::Sources);
     let Some(Tried { attempt, outcome, cause, .. }) = tried.last() else {
-        return Some(Attempt::first(facts));
+        return Some(MavenRun::first(facts));
     };
     let has_profiles = is_sources || !facts.description.release_profiles.is_empty();
-    let other_profiles = Attempt { release: attempt.release != has_profiles, ..*attempt };
+    let other_profiles = MavenRun { release: attempt.release != has_profiles, ..*attempt };
     let was_built = tried.iter().any(|tried| tried.outcome.rebuilt().is_some());
     let next = match outcome {
         _ if facts.listing.part() == Some(Part::Pom) || tried.len() >= ATTEMPTS_MAX => Vec::new(),
         Outcome::BuildFailed { phase: Phase::Plan, .. } => Vec::new(),
         Outcome::BuildFailed { .. } if !was_built && *cause != Some(Cause::Stopped) => {
             let all =
-                [Attempt { release: false, ..*attempt }, Attempt { tests: true, ..*attempt }, Attempt { old_maven: true, ..*attempt }];
+                [MavenRun { release: false, ..*attempt }, MavenRun { tests: true, ..*attempt }, MavenRun { old_maven: true, ..*attempt }];
             all.into()
         }
         // The settings of a release change the manifest and the choice of members, and not how a class is compiled.
         Outcome::Different { differences, .. } if differences.members.iter().any(|one| one.member == MANIFEST || is_one_sided(one)) => {
-            vec![Attempt { twice: !is_sources, ..*attempt }, other_profiles]
+            vec![MavenRun { twice: !is_sources, ..*attempt }, other_profiles]
         }
         _ => Vec::new(),
     };
@@ -155,11 +162,10 @@ fn is_one_sided(difference: &quorate_proto::comparison::Difference) -> bool {
 }
 
 /// Plans one attempt. `hints` are what others have recorded about the release's build.
-pub(super) fn plan(release: &Release<Facts>, at: &LaidOut<Project>, attempt: Attempt, hints: Hints) -> Result<Plan, Failure> {
+pub(super) fn plan(release: &Release<Facts>, at: &LaidOut<Project>, attempt: MavenRun, hints: Hints) -> Result<Plan, Failure> {
     refuse_environment(&release.settings, "a Maven build")?;
     let (Facts { listing, description, published, .. }, LaidOut { folder, manifest: project, .. }) = (&release.facts, at);
-    let pom =
-        project.pom.as_ref().ok_or_else(|| Failure::found(Phase::Plan, "the source has no pom.xml, and builds of Gradle are not run"))?;
+    let pom = project.pom.as_ref().ok_or_else(|| Failure::found(Phase::Plan, "the source has no pom.xml"))?;
     if listing.part() == Some(Part::Pom) {
         return plan_pom(release, folder, pom, project.writes_pom);
     }
@@ -216,7 +222,7 @@ fn crlf() -> Assist {
 }
 
 /// `module` is the module's folder below that in which Maven starts.
-fn arguments(facts: &Facts, attempt: Attempt, module: &Path, profiles: &[&str]) -> Vec<String> {
+fn arguments(facts: &Facts, attempt: MavenRun, module: &Path, profiles: &[&str]) -> Vec<String> {
     let mut all: Vec<_> =
         SKIPPED.iter().chain((!attempt.tests).then_some(&"maven.test.skip")).map(|name| format!("-D{name}=true")).collect();
     if !module.as_os_str().is_empty() {

@@ -47,7 +47,7 @@ pub(crate) fn routes(repository: Repository, withheld: Withheld, recorder: Recor
 
 impl Withheld {
     /// Returns whether the folder `group/artifact/version` is withheld.
-    fn hides(&self, folder: &str) -> bool {
+    pub(crate) fn hides(&self, folder: &str) -> bool {
         let folder = folder.to_lowercase();
         let is_from = |version: &str, own: &str| !version.contains('/') && compare(version, &own.to_lowercase()).is_ge();
         self.modules

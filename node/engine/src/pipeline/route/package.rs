@@ -255,7 +255,7 @@ impl<'a, E: PackageEcosystem> PackageRoute<'a, E> {
         let has_known_tool = self.comparison.with_evidence(None, |evidence| evidence.packer.builds(&evidence.tree.manifests));
         if let Some(reason) = refusal {
             Some(Outcome::NotAttempted { reason })
-        } else if !located.candidates.is_empty() && !has_known_tool {
+        } else if !located.candidates.is_empty() && !has_known_tool && E::needs_build_tool(self.target.release) {
             Some(Outcome::NotAttempted { reason: NotAttemptedReason::UnsupportedKind })
         } else if !self.comparison.has_recipe() {
             Some(Outcome::SourceUnavailable { summary: self.comparison.why_no_source() })

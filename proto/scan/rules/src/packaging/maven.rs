@@ -104,9 +104,8 @@ impl PackagingRules for MavenPackaging {
             path.strip_prefix("META-INF/").is_some_and(|name| !name.contains('/') && ["SF", "RSA", "DSA", "EC"].contains(&extension(name)));
         match path {
             POM => Pom::parse(content).map_or(Role::Plain, |pom| Role::Manifest(pom.fields)),
-            MANIFEST => jar_manifest(content).and_then(|sections| sections.into_iter().next()).map_or(Role::Plain, |main| {
-                let running = main.iter().filter(|(name, _)| ENTRY_POINTS.contains(&name.to_ascii_lowercase().as_str()));
-                Role::Manifest(running.map(|(name, value)| Field::new(Effect::EntryPoint, name, value)).collect())
+            MANIFEST => entry_points(content).map_or(Role::Plain, |all| {
+                Role::Manifest(all.iter().map(|(name, value)| Field::new(Effect::EntryPoint, name, value)).collect())
             }),
             _ if is_signature || (path.starts_with("META-INF/maven/") && ["pom.properties", POM].contains(&file_name(path))) => {
                 Role::Metadata
@@ -215,6 +214,12 @@ pub fn weight_of_other_tools(published: &Contents, rebuilt: &Contents, assists: 
     weight.filter(|_| {
         published.members.iter().map(|own| &own.path).collect::<std::collections::HashSet<_>>().len() == published.members.len()
     })
+}
+
+/// Returns the attributes of a jar's manifest that choose which code runs, or `None` if the manifest is malformed.
+pub fn entry_points(manifest: &[u8]) -> Option<Vec<(String, String)>> {
+    let main = jar_manifest(manifest)?.into_iter().next()?;
+    Some(main.into_iter().filter(|(name, _)| ENTRY_POINTS.contains(&name.to_ascii_lowercase().as_str())).collect())
 }
 
 /// Returns the JDK version that a jar's manifest states.

@@ -11,7 +11,7 @@ use quorate_rules::judge::case::Code;
 
 use super::PackageRoute;
 use super::compiled::only_published;
-use crate::ecosystem::{LEFT_OUT_ACTION, LEFT_OUT_REQUIREMENTS, PackageEcosystem, UNFINISHED_SCRIPTS};
+use crate::ecosystem::{JAVAC_ONLY, LEFT_OUT_ACTION, LEFT_OUT_REQUIREMENTS, PackageEcosystem, UNFINISHED_SCRIPTS};
 use crate::finding::Finding;
 use crate::pipeline::fallback::Target;
 use crate::pipeline::inputs::Unsettled;
@@ -119,7 +119,7 @@ impl<E: PackageEcosystem> PackageRoute<'_, E> {
         if unproven.is_empty() || !unproven.iter().all(is_lacking) || !only_published(self.built()).is_empty() {
             return None;
         }
-        let left_out = [LEFT_OUT_ACTION, LEFT_OUT_REQUIREMENTS, UNFINISHED_SCRIPTS];
+        let left_out = [LEFT_OUT_ACTION, LEFT_OUT_REQUIREMENTS, UNFINISHED_SCRIPTS, JAVAC_ONLY];
         let named = self.built().assists.iter().find(|assist| left_out.contains(&assist.name.as_str())).map(|assist| assist.value.clone());
         let has_inexact_control = self.weighed.as_ref().and_then(|weighed| weighed.control).is_some_and(|control| !control.is_exact);
         let subject = named.or_else(|| (has_inexact_control && !ruling.is_against(&self.case())).then(|| "a step".to_owned()))?;

@@ -56,18 +56,10 @@ impl Repository {
     }
 
     /// Fetches the release's POM and its parent POMs, and merges their metadata.
-    ///
-    /// A parent that is permanently unavailable ends the chain of parents. A temporary failure is returned as an error.
     pub async fn describe(&self, release: &Coordinates) -> Result<Description, RegistryError> {
-        let mut poms = vec![self.pom(release).await?];
+        let mut poms = self.with_parents(release).await?;
         let for_gradle = self.gradle_fields(release, &poms[0]).await?;
         poms[0].fields.extend(for_gradle);
-        while let Some(parent) = poms.last().and_then(|pom| pom.parent.clone()).filter(|_| poms.len() <= PARENTS_MAX) {
-            match self.pom(&parent).await {
-                Err(error) if !error.is_temporary() => break,
-                pom => poms.push(pom?),
-            }
-        }
         let properties = poms.iter().rev().flat_map(|pom| pom.properties.clone()).collect();
         let stamp = filled("${project.build.outputTimestamp}", &properties);
         let mut release_profiles: Vec<_> = poms.iter().flat_map(|pom| pom.profiles.clone()).filter(|id| is_for_release(id)).collect();
@@ -89,6 +81,20 @@ impl Repository {
             output_timestamp: stamp.parse().ok().or_else(|| Some(stamp.parse::<jiff::Timestamp>().ok()?.as_second())),
             pom: poms.swap_remove(0),
         })
+    }
+
+    /// Fetches the release's POM, followed by its parent POMs.
+    ///
+    /// A parent that is permanently unavailable ends the chain of parents. A temporary failure is returned as an error.
+    pub async fn with_parents(&self, release: &Coordinates) -> Result<Vec<Pom>, RegistryError> {
+        let mut poms = vec![self.pom(release).await?];
+        while let Some(parent) = poms.last().and_then(|pom| pom.parent.clone()).filter(|_| poms.len() <= PARENTS_MAX) {
+            match self.pom(&parent).await {
+                Err(error) if !error.is_temporary() => break,
+                pom => poms.push(pom?),
+            }
+        }
+        Ok(poms)
     }
 
     /// Returns what the release's `.module` file makes Gradle download beyond the `pom`.

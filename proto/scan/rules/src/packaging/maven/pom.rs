@@ -74,6 +74,22 @@ pub struct Pom {
     pub fields: Vec<Field>,
     /// The entries of `fields` with their versions, and without properties substituted.
     pub terms: Vec<Field>,
+    /// The dependencies outside of profiles, without properties substituted.
+    pub dependencies: Vec<Dependency>,
+    /// The entries of `<dependencyManagement>`, in the same form.
+    pub managed: Vec<Dependency>,
+}
+
+/// A `<dependency>` of a POM.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Dependency {
+    /// The artifact. Its version is empty if `<dependencyManagement>` chooses it.
+    pub coordinates: Coordinates,
+    /// The scope, which is empty if the POM states none.
+    pub scope: String,
+    /// Whether the users of the POM go without it.
+    pub is_optional: bool,
 }
 
 impl Pom {
@@ -106,6 +122,8 @@ impl Pom {
             profiles: profiles().map(|profile| text_of(profile, "id")).collect(),
             modules: modules.map(content).collect(),
             fields: terms.iter().map(|term| Field::new(term.effect, &filled(&term.name, &properties), "")).collect(),
+            dependencies: dependencies(project).collect(),
+            managed: children(project, "dependencyManagement").flat_map(dependencies).collect(),
             own,
             parent,
             properties,
@@ -160,6 +178,15 @@ fn without_entities(text: &str) -> String {
     let mut pieces = text.split('&');
     let is_known = |piece: &str| ["#", "lt;", "gt;", "amp;", "quot;", "apos;"].iter().any(|name| piece.starts_with(name));
     pieces.next().into_iter().chain(pieces.flat_map(|piece| [if is_known(piece) { "&" } else { "&amp;" }, piece])).collect()
+}
+
+fn dependencies(owner: Node) -> impl Iterator<Item = Dependency> {
+    let all = children(owner, "dependencies").flat_map(|all| children(all, "dependency"));
+    all.map(|node| Dependency {
+        coordinates: coordinates(node),
+        scope: text_of(node, "scope"),
+        is_optional: text_of(node, "optional") == "true",
+    })
 }
 
 fn coordinates(node: Node) -> Coordinates {
