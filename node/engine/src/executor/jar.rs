@@ -2,7 +2,7 @@
 
 pub(crate) mod class_path;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fs;
 use std::io::{self, Cursor, Write as _};
 use std::path::{Path, PathBuf};
@@ -14,7 +14,7 @@ use zip::ZipWriter;
 use zip::write::FullFileOptions;
 
 use super::session::Session;
-use super::subject::{UploadValue, from_upload};
+use super::subject::{JarMetadata, UploadValue, from_upload};
 use crate::build_dir::{BuildError, Failure};
 use crate::rebuild::{Built, blocking};
 
@@ -22,17 +22,6 @@ use crate::rebuild::{Built, blocking};
 pub(crate) const MARK: u16 = 0xcafe;
 const MEMBERS_MAX: usize = 60_000;
 const MEMBERS_BYTES_MAX: u64 = 256 << 20;
-
-/// The parts of a published jar that only describe it.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct JarMetadata {
-    /// The contents of its manifest and of Maven's properties, by their names.
-    pub(crate) files: BTreeMap<String, Vec<u8>>,
-    /// Its entries for directories, each with a final slash.
-    pub(crate) directories: BTreeSet<String>,
-    /// The member that has the [`MARK`].
-    pub(crate) marked: Option<String>,
-}
 
 /// Packs `directory`, with the metadata and the documents that the upload names. A file that the build has made takes precedence.
 pub(super) async fn pack(session: &Session<'_>, directory: &Path) -> Result<Built, BuildError> {

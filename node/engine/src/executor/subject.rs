@@ -1,6 +1,6 @@
 //! Everything that the executor learns about the release that a recipe rebuilds.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use quorate_inspect::registry::pypi::release::Names;
@@ -10,7 +10,6 @@ use quorate_proto::{FileName, Timestamp};
 use quorate_rules::packaging::maven::pom::Coordinates;
 use serde::Serialize;
 
-use super::jar::JarMetadata;
 use super::proxies;
 use super::toolchains::cargo::Cargo;
 use crate::build_dir::Failure;
@@ -106,6 +105,17 @@ pub(crate) enum UploadValue {
     JarMetadata(JarMetadata),
     /// The documents of the tree that were published in a jar, by their names there.
     JarDocuments(BTreeMap<String, PathBuf>),
+}
+
+/// The parts of a published jar that only describe it.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct JarMetadata {
+    /// The contents of its manifest and of Maven's properties, by their names.
+    pub(crate) files: BTreeMap<String, Vec<u8>>,
+    /// Its entries for directories, each with a final slash.
+    pub(crate) directories: BTreeSet<String>,
+    /// The member that has the extra field with which some tools mark a jar.
+    pub(crate) marked: Option<String>,
 }
 
 /// The names of the published files. They choose among the directories that a build has made, and can start a command of the recipe.

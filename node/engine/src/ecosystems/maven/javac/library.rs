@@ -14,7 +14,8 @@ use zip::ZipArchive;
 
 use super::gradle::{self, Scripts};
 use super::manifest;
-use crate::executor::jar::{JarMetadata, MARK};
+use crate::executor::jar::MARK;
+use crate::executor::subject::JarMetadata;
 
 const MEMBERS_MAX: usize = 20_000;
 const MEMBER_BYTES_MAX: u64 = 1 << 20;
