@@ -11,12 +11,11 @@ import os
 import subprocess
 import sys
 import tempfile
+import tomllib
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 from urllib.parse import quote
-
-import tomllib
 
 # Releases whose commits have a lock file of npm.
 LOCKED = [("minimatch", "10.2.5"), ("fdir", "6.5.0"), ("cookie", "1.1.1"), ("tinyexec", "0.3.0")]
@@ -103,7 +102,9 @@ def miss(node: Node) -> bool:
     """A first run of each fills the download cache, and leaves the control."""
     node.rebuild([MATCH], "shared", True)
     node.rebuild([MISS], "shared", False)
-    return report("a miss, and a match of that package", node.rebuild([MISS], "shared", False)[0], node.rebuild([MATCH], "shared", True)[0], 2)
+    missed, _ = node.rebuild([MISS], "shared", False)
+    matched, _ = node.rebuild([MATCH], "shared", True)
+    return report("a miss, and a match of that package", missed, matched, 2)
 
 
 def main() -> int:
