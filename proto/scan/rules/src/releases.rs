@@ -95,6 +95,13 @@ impl<F> ReleaseList<F> {
         [*first].into_iter().chain(early).take(FOUNDERS_MAX).collect()
     }
 
+    /// Returns the releases that were the latest upload at some time in the year before `at`. An attacker cannot displace any of them.
+    pub fn of_past_year(&self, at: Option<Timestamp>) -> Vec<&OtherRelease<F>> {
+        let mut earlier = self.earlier(at);
+        let first = earlier.iter().rposition(|other| at.is_some() && other.published_at.is_some() && other.precedes(at, ESTABLISHED));
+        earlier.split_off(first.unwrap_or(0))
+    }
+
     /// Returns the old releases from [`Self::founders`], followed by the next few releases that are at least 14 days older than `at`.
     ///
     /// Comparing with these old releases keeps an attacker from making a risk signal look normal by repeating it. A release of an older

@@ -137,6 +137,18 @@ async fn a_library_without_the_usual_tag_is_downgraded_until_the_tag_comes() {
 }
 
 #[tokio::test]
+async fn an_untagged_library_is_held_if_any_release_of_the_past_year_has_a_tag() {
+    let tags = ["v1.4", "v1.2", "v1.1", "v1.0", "v1.3"];
+    for (untagged, expected) in [(2, "notable no-tag"), (4, "notable no-tag"), (5, "as usual")] {
+        let mut project = Project::compiled(None);
+        project.publish(("1.3", 5), COMPILED, &[], &[(LIBRARY, "recent")]);
+        project.publish(("1.4", 1), COMPILED, &[], &[(LIBRARY, "other")]);
+        git(&project.bench.folder.path().join("example"), &[&["tag", "-d"], &tags[..untagged]].concat());
+        assert_eq!(project.departures("1.4", COMPILED).await, expected, "{untagged}");
+    }
+}
+
+#[tokio::test]
 async fn what_the_commit_newly_generates_is_notable_if_it_can_run() {
     for (file, member, expected) in [
         (("demo/fast.pyx", "def one(): pass"), ("demo/fast.cpp", "int translated;"), "as usual"),

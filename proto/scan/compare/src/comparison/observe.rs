@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, PoisonError};
 
 use quorate_proto::attested::Standing;
-use quorate_proto::track_record::{Departure, DepartureKind, TrackRecord};
+use quorate_proto::track_record::{Departure, DepartureKind, TrackRecord, Weight};
 use quorate_rules::contents::Contents;
 use quorate_rules::judge::source_status::{CommitMatch, RepositoryStatus};
 use quorate_rules::origins::FileOrigins;
@@ -273,18 +273,13 @@ impl<'a> Package<'a> {
         let comparison = self.comparison;
         // The signals about the source ask what the release would have without its rebuild.
         let has_changed_code = self.with_upload(|upload| Upload { backing: Backing::Commit, ..upload }.has_changed_code(previous));
-        // The uploader writes the content that chooses the commit, so a tag on another candidate does not count.
-        let is_tagged = comparison.located.candidates.first().is_some_and(|own| own.source.reference.is_some());
         let can_matter = has_changed_code || comparison.history.depth == Depth::AllSignals;
         Ok(SourceFacts {
             source_status: comparison.status,
             prereleases: comparison.history.prereleases(),
             is_rollback: comparison.is_rollback,
             is_rerelease: comparison.is_rerelease,
-            lost: Lost {
-                tag: !is_tagged && releases.iter().all(|release| release.tag.is_some()),
-                provenance: can_matter && self.has_lost_provenance().await?,
-            },
+            lost: Lost { tag: self.lost_tag(releases, can_matter).await?, provenance: can_matter && self.has_lost_provenance().await? },
             is_control_exact: false,
         })
     }
@@ -395,6 +390,25 @@ impl<'a> Package<'a> {
             }
             answer => Ok(answer.ok()),
         }
+    }
+
+    /// Returns the weight of a missing tag, or `None` if the release has one or the maintainers make none.
+    ///
+    /// Occasional tags count too, because otherwise a forgotten tag or an attacker's harmless upload would excuse the next releases.
+    async fn lost_tag(&self, previous: &[PreviousRelease], can_matter: bool) -> Result<Option<Weight>, InspectError> {
+        let SourceComparison { history, located, .. } = self.comparison;
+        // The uploader writes the content that chooses the commit, so a tag on another candidate does not count.
+        let own = located.candidates.first();
+        if own.is_some_and(|own| own.source.reference.is_some()) {
+            return Ok(None);
+        }
+        if previous.iter().all(|release| release.tag.is_some()) {
+            return Ok(Some(Weight::Downgraded));
+        }
+        // Many projects tag their releases, but not their nightly builds.
+        let Some(own) = own.filter(|_| can_matter && !history.releases.is_prerelease) else { return Ok(None) };
+        let is_occasional = previous.iter().any(|release| release.tag.is_some()) || Box::pin(history.has_recent_tag(own)).await?;
+        Ok(is_occasional.then_some(Weight::Notable))
     }
 
     /// Returns whether the previous release had provenance, while this release has no provenance that verifies.

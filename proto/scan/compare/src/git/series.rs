@@ -82,7 +82,7 @@ mod tests {
     }
 
     #[test]
-    fn a_release_needs_every_usual_form_unless_they_are_names_of_one_commit() {
+    fn a_release_needs_a_form_of_each_commit_that_had_an_earlier_version() {
         let of_two_products = usual(&[("v1.1.0 1.1.0", "1.1.0"), ("v1.0.0 1.0.0", "1.0.0")]);
         let doubled = usual(&[("v1.1.0=1.1.0", "1.1.0"), ("v1.0.0=1.0.0", "1.0.0")]);
         for (names, is_of_both) in [("1.2.0", false), ("v1.2.0", false), ("v1.2.0 1.2.0", true)] {

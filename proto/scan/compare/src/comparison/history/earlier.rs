@@ -116,6 +116,15 @@ impl ReleaseHistory {
         Ok(located.manifest != Rewrite::Generated || names_a_platform(&package.path()))
     }
 
+    /// Returns whether the repository of `own` lists a tag for one of the releases of the past year.
+    pub(crate) async fn has_recent_tag(&self, own: &Candidate) -> Result<bool, InspectError> {
+        let (services, order) = (&self.context.services, self.artifact.release.package.version_order());
+        let wanted = self.artifact.registry.wanted_without_members().await;
+        let tagged = answered(services.git.tagged_versions(&own.source.uri, &wanted, &services.cache).await)?.unwrap_or_default();
+        let is_tagged = |other: &&Listing| tagged.iter().any(|version| list_order(order, version, &other.version).is_eq());
+        Ok(self.releases.of_past_year(self.at()).iter().any(is_tagged))
+    }
+
     /// Returns the nearest previous release that the registry still serves, without searching for its commit.
     pub(crate) async fn nearest_upload(&self) -> Result<Option<Upload>, InspectError> {
         for other in self.releases.predecessors(self.at()) {

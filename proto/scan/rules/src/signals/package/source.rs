@@ -16,17 +16,17 @@ pub struct SourceFacts {
     pub is_rollback: bool,
     /// Whether the release has no commit of its own, and is compared with that of a recent tagged release whose code it repeats.
     pub is_rerelease: bool,
-    /// Whether the release lacks a git tag or a provenance attestation that all previous releases had.
+    /// Whether the release lacks a git tag or a provenance attestation that previous releases had.
     pub lost: Lost,
     /// Whether a rebuild of the previous release (a control build) reproduced that release exactly.
     pub is_control_exact: bool,
 }
 
-/// Whether the release lacks a git tag or a provenance attestation that all previous releases had.
+/// Whether the release lacks a git tag or a provenance attestation that previous releases had.
 #[derive(Clone, Copy, Debug)]
 pub struct Lost {
-    /// Whether the release lacks a git tag, although the previous releases had one.
-    pub tag: bool,
+    /// The weight of a missing git tag: a trust downgrade if all previous releases had one, and notable if only some earlier ones had.
+    pub tag: Option<Weight>,
     /// Whether the release lacks a provenance attestation, although the previous releases had one.
     pub provenance: bool,
 }
@@ -66,7 +66,7 @@ impl ReleaseComparison<'_> {
             found.push(Departure::new(Weight::Notable, DepartureKind::NoCommit));
         }
         // Only the upload says that the maintainers meant such a release, so it has a signal whatever it contains.
-        let tag = (is_versioned && facts.lost.tag).then(|| Departure::new(Weight::Downgraded, DepartureKind::NoTag));
+        let tag = facts.lost.tag.filter(|_| is_versioned).map(|weight| Departure::new(weight, DepartureKind::NoTag));
         let provenance =
             facts.lost.provenance.then(|| Departure::new(weight(is_versioned && self.has_changed_build()), DepartureKind::NoProvenance));
         found.extend(

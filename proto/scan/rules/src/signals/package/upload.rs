@@ -264,7 +264,7 @@ mod tests {
                     prereleases: Prereleases::No,
                     is_rollback: false,
                     is_rerelease: false,
-                    lost: Lost { tag: false, provenance: false },
+                    lost: Lost { tag: None, provenance: false },
                     is_control_exact: false,
                 };
                 EarlierReleases::WithCommits { version, previous: previous.reference(), older: Some(older.reference()), source }
