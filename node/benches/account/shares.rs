@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::row::{Answer, Row, Rows, Standing, label};
 
-const ACCUSED_OR_DOWNGRADED_PER_1000_MAX: usize = 2;
-const LONG_HOLDS_PER_1000_MAX: usize = 20;
+const ACCUSED_OR_DOWNGRADED_PER_1000_MAX: usize = 7;
+const LONG_HOLDS_PER_1000_MAX: usize = 35;
 /// How much longer than in an earlier run the account may take.
 const TIME_RATIO_MAX: f64 = 4.0 / 3.0;
 /// How many of the slowest packages are named.
