@@ -396,7 +396,7 @@ pub(crate) const WORKFLOW_VARIABLES: &str = "workflow-variables";
 pub const COMMITTED_RECIPE: &str = "committed-recipe";
 
 /// The assist of a build by a recipe from the command line.
-pub(crate) const LOCAL_RECIPE: &str = "local-recipe";
+pub const LOCAL_RECIPE: &str = "local-recipe";
 
 /// The assist of a build that did not follow the committed recipe.
 pub const UNUSED_RECIPE: &str = "unused-recipe";

@@ -6,7 +6,7 @@ use std::process::ExitCode;
 use anyhow::Context as _;
 use clap::Subcommand;
 use quorate_engine::pipeline::{Job, WrittenRecipe};
-use quorate_inspect::definition::{Definition, DefinitionFile, RecipeDefinition, Settings};
+use quorate_inspect::definition::{Definition, DefinitionFile, Definitions, RecipeDefinition, Settings};
 use serde_json::{Value, json};
 
 use super::Format;
@@ -42,7 +42,7 @@ pub(crate) async fn run(command: Command) -> anyhow::Result<ExitCode> {
     let engine = args.engine.engine(scratch.path())?;
     let mut views = Vec::new();
     for (file, definition) in args.files.iter().zip(&definitions) {
-        if file.extension().is_none_or(|extension| extension != "yaml") {
+        if !Definitions::loads(file) {
             eprintln!("warning: nodes ignore {}, because its name does not end in .yaml", file.display());
         }
         let definition = match definition {

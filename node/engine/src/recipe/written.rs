@@ -6,8 +6,8 @@ use std::path::{Component, Path};
 use quorate_inspect::definition::RecipeDefinition;
 use quorate_proto::result::is_commit;
 use quorate_proto::{Digest, PackageType};
-use serde::Deserialize;
 use serde::de::IgnoredAny;
+use serde::{Deserialize, Serialize};
 use toml::Spanned;
 
 use super::{Command, FromUpload, Install, Output, Recipe, RegistryDate, SourceLayout, ToolName, VERSION, Variables};
@@ -81,10 +81,8 @@ impl WrittenRecipe {
     /// Parses the recipe of a build definition. An error names the line in the definition's file.
     pub fn of_definition(definition: &RecipeDefinition) -> Result<Self, RecipeError> {
         let (text, kind) = (definition.recipe.as_bytes(), definition.package.kind());
-        let checked = Self::parse(text).and_then(|recipe| match recipe.keys.output.as_ref().filter(|step| step.get_ref().kind() != kind) {
-            Some(step) => {
-                Err(RecipeError::at(text, step.span().start, format!("this step does not make a file of {}", definition.package)))
-            }
+        let checked = Self::parse(text).and_then(|recipe| match recipe.keys.step_of_another_kind(kind) {
+            Some(offset) => Err(RecipeError::at(text, offset, format!("this step does not make a file of {}", definition.package))),
             None => Ok(recipe),
         });
         checked.map_err(|error| RecipeError { line: error.line + definition.lines_before, ..error })
@@ -131,6 +129,14 @@ impl WrittenRecipe {
 }
 
 impl Keys {
+    /// Returns the offset of the first step that cannot serve a package of this `kind`.
+    fn step_of_another_kind(&self, kind: Option<PackageType>) -> Option<usize> {
+        let by_pip = self.install.iter().flatten().find(|step| matches!(step.get_ref(), Install::Pip { .. }));
+        let install = by_pip.filter(|_| kind != Some(PackageType::Pypi)).map(Spanned::span);
+        let output = self.output.as_ref().filter(|step| step.get_ref().kind() != kind).map(Spanned::span);
+        install.or(output).map(|span| span.start)
+    }
+
     /// Returns the offset and the description of the first problem.
     fn check(&self) -> Result<(), (usize, String)> {
         for (name, version) in &self.tools {
@@ -173,11 +179,15 @@ fn without_spans<T>(steps: Vec<Spanned<T>>) -> Vec<T> {
     steps.into_iter().map(Spanned::into_inner).collect()
 }
 
-fn check_each<T>(steps: &[Spanned<T>], check: impl Fn(&T) -> Result<(), String>) -> Result<(), (usize, String)> {
+fn check_each<T: Serialize>(steps: &[Spanned<T>], check: impl Fn(&T) -> Result<(), String>) -> Result<(), (usize, String)> {
     if let Some(extra) = steps.get(STEPS_MAX) {
         return Err((extra.span().start, format!("a list may have at most {STEPS_MAX} steps")));
     }
-    steps.iter().try_for_each(|step| check(step.get_ref()).map_err(|reason| (step.span().start, reason)))
+    let check_step = |step: &T| {
+        check(step)?;
+        check_texts(&toml::Value::try_from(step).map_err(|error| error.to_string())?)
+    };
+    steps.iter().try_for_each(|step| check_step(step.get_ref()).map_err(|reason| (step.span().start, reason)))
 }
 
 /// Refuses a range or a part of a version, because the executor would read it as another version.
@@ -194,15 +204,12 @@ fn check_version(name: ToolName, version: &str) -> Result<(), String> {
 }
 
 fn check_install(step: &Install) -> Result<(), String> {
-    if let Some(option) = step.of_node().and_then(|(_, step)| step.only.iter().find(|name| name.starts_with('-'))) {
-        return Err(format!("{option:?} is not the name of a package"));
-    }
-    check_texts(&toml::Value::try_from(step).map_err(|error| error.to_string())?)
+    let option = step.of_node().and_then(|(_, step)| step.only.iter().find(|name| name.starts_with('-')));
+    option.map_or(Ok(()), |option| Err(format!("{option:?} is not the name of a package")))
 }
 
 fn check_output(step: &Output) -> Result<(), String> {
-    step.of_node().iter().flat_map(|(_, step)| &step.tools).try_for_each(|(name, version)| check_version(*name, version))?;
-    check_texts(&toml::Value::try_from(step).map_err(|error| error.to_string())?)
+    step.of_node().iter().flat_map(|(_, step)| &step.tools).try_for_each(|(name, version)| check_version(*name, version))
 }
 
 fn check_command(command: &Command) -> Result<(), String> {
@@ -214,14 +221,12 @@ fn check_command(command: &Command) -> Result<(), String> {
         (run, Some(_)) if !run.is_empty() => return Err("a command cannot have both `run` and `uses`".to_owned()),
         _ => {}
     }
-    check_variables(&command.env)?;
-    check_texts(&toml::Value::try_from(command).map_err(|error| error.to_string())?)
+    check_variables(&command.env)
 }
 
 fn check_variables(variables: &Variables) -> Result<(), String> {
     let is_name = |name: &str| !name.is_empty() && name.chars().all(|letter| letter.is_ascii_alphanumeric() || letter == '_');
-    let invalid = variables.iter().find(|(name, value)| !is_name(name) || value.contains('\0'));
-    invalid.map_or(Ok(()), |(name, _)| Err(format!("{name:?} is not a valid variable")))
+    variables.keys().find(|name| !is_name(name)).map_or(Ok(()), |name| Err(format!("{name:?} is not a valid variable")))
 }
 
 /// Refuses a NUL character, because no program can get it as an argument.

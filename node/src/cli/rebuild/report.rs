@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use quorate_engine::ecosystem::LOCAL_RECIPE;
 use quorate_engine::finding::Finding;
 use quorate_engine::pipeline::{WrittenRecipe, recipe_of};
 use quorate_normalize::reversed_diff;
@@ -71,7 +72,11 @@ pub(super) fn report(finding: &Finding) -> String {
     }
     evidence_lines(finding, &mut line);
     if let Some(path) = recipe_path(finding).filter(|_| !finding.outcome.reproduces() && !is_accused(finding)) {
-        let advice = "`--print-recipe` shows how the node builds, and `--recipe FILE` tries a corrected recipe.";
+        let advice = if finding.assists.iter().any(|assist| assist.name == LOCAL_RECIPE) {
+            "Add `--print-recipe` to see the whole recipe, with what the node has inferred."
+        } else {
+            "`--print-recipe` shows how the node builds, and `--recipe FILE` tries a corrected recipe."
+        };
         line("next", format!("{advice} Every node follows one that a maintainer commits as {path}."));
     }
     let seconds: Vec<_> = finding.seconds.iter().map(|(phase, seconds)| format!("{phase} {seconds:.2}")).collect();

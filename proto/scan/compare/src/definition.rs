@@ -275,6 +275,11 @@ fn check(field: &Field, value: &str) -> Result<(), String> {
 }
 
 impl Definitions {
+    /// Returns whether [`Self::open`] loads a file of this name.
+    pub fn loads(path: &Path) -> bool {
+        path.extension().is_some_and(|extension| extension == "yaml")
+    }
+
     /// Loads every `.yaml` file in a directory and its subdirectories.
     ///
     /// A single invalid file makes the whole call fail. If the file were skipped, the node could publish a rebuild attestation without
@@ -289,7 +294,7 @@ impl Definitions {
                 let path = entry.path();
                 if entry.file_type().map_err(disk)?.is_dir() {
                     folders.push(path);
-                } else if path.extension().is_some_and(|extension| extension == "yaml") {
+                } else if Self::loads(&path) {
                     match DefinitionFile::read(&path)? {
                         DefinitionFile::Overrides(definition) => all.push(definition),
                         DefinitionFile::Recipe(definition) => recipes.push(definition),

@@ -112,8 +112,10 @@ async fn a_definition_applies_to_its_range_and_the_result_names_it() {
     }
     let Err(RebuildError::Lacking(error)) = engine("version = 1\nbuilds = []") else { panic!("the recipe is malformed") };
     assert!(error.contains("demo.yaml: line 7: unknown field `builds`"), "{error}");
-    let Err(RebuildError::Lacking(error)) = engine("version = 1\n[output]\nuses = 'cargo/package'") else { panic!("it makes a crate") };
-    assert!(error.contains("line 7: this step does not make a file of pkg:npm/demo"), "{error}");
+    for step in ["[output]\nuses = 'cargo/package'", "[[install]]\nuses = 'pip/install'\nrequirements = []"] {
+        let Err(RebuildError::Lacking(error)) = engine(&format!("version = 1\n{step}")) else { panic!("accepted: {step}") };
+        assert!(error.contains("line 7: this step does not make a file of pkg:npm/demo"), "{error}");
+    }
 }
 
 #[tokio::test]
