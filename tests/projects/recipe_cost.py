@@ -19,7 +19,16 @@ from urllib.parse import quote
 
 # Releases whose commits have a lock file of npm.
 LOCKED = [("minimatch", "10.2.5"), ("fdir", "6.5.0"), ("cookie", "1.1.1"), ("tinyexec", "0.3.0")]
-OF_ONE_COMMIT = [
+# One script builds this whole workspace.
+BUILT_TOGETHER = [
+    ("parse5", "8.0.0"),
+    ("parse5-htmlparser2-tree-adapter", "8.0.0"),
+    ("parse5-parser-stream", "8.0.0"),
+    ("parse5-sax-parser", "8.0.0"),
+    ("parse5-html-rewriting-stream", "8.0.0"),
+]
+# This workspace needs a second registry, so it cannot be installed as a whole.
+BUILT_APART = [
     ("@eslint/config-helpers", "0.5.5"),
     ("@eslint/compat", "2.0.5"),
     ("@eslint/core", "1.2.1"),
@@ -90,12 +99,12 @@ def first_rebuilds(node: Node, mirrors: str) -> bool:
     return report("first rebuilds, and the same commands by hand", own, by_hand, 1.3)
 
 
-def one_commit(node: Node) -> bool:
+def one_commit(node: Node, releases: list[Release]) -> bool:
     """A first run fills the download cache. No stage outlasts its process."""
-    node.rebuild(OF_ONE_COMMIT[:1], "shared", True)
-    one, _ = node.rebuild(OF_ONE_COMMIT[:1], "shared", True)
-    five, _ = node.rebuild(OF_ONE_COMMIT, "shared", True)
-    return report("five packages of one commit, and one of them", five, one, 1.5)
+    node.rebuild(releases[:1], "shared", True)
+    one, _ = node.rebuild(releases[:1], "shared", True)
+    five, _ = node.rebuild(releases, "shared", True)
+    return report(f"five packages of one commit, and {releases[0][0]} alone", five, one, 1.5)
 
 
 def miss(node: Node) -> bool:
@@ -114,7 +123,8 @@ def main() -> int:
     parser.add_argument("work", type=Path, help="an empty directory")
     arguments, options = parser.parse_known_args()
     node = Node([str(arguments.node.resolve()), "rebuild", *options], arguments.work.resolve())
-    return int(not all([first_rebuilds(node, arguments.mirrors), one_commit(node), miss(node)]))
+    met = [first_rebuilds(node, arguments.mirrors), one_commit(node, BUILT_TOGETHER), one_commit(node, BUILT_APART), miss(node)]
+    return int(not all(met))
 
 
 if __name__ == "__main__":
