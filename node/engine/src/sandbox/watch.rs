@@ -47,6 +47,8 @@ pub(super) struct Disk {
     dirs: Vec<PathBuf>,
     devices: HashSet<u64>,
     before: Used,
+    /// How long that measurement took.
+    took: Duration,
     growth_max: u64,
 }
 
@@ -64,7 +66,8 @@ impl Disk {
     /// Measures the binds before a run. Blocks the thread.
     pub(super) fn before(dirs: Vec<PathBuf>, growth_max: u64) -> Self {
         let devices = dirs.iter().filter_map(|dir| fs::metadata(dir).ok()).map(|data| data.dev()).collect();
-        Self { before: used(&dirs), dirs, devices, growth_max }
+        let start = Instant::now();
+        Self { before: used(&dirs), took: start.elapsed(), dirs, devices, growth_max }
     }
 
     /// Whether the binds grew by more than the limit. Blocks the thread.
@@ -86,17 +89,20 @@ pub(super) async fn disk(root: u32, disk: Arc<Disk>) {
     if disk.dirs.is_empty() {
         return std::future::pending().await;
     }
+    // The folders were measured just now, so the first look waits as long as the later ones.
+    let mut took = disk.took;
     loop {
+        sleep(DISK_PERIOD.max(took * DISK_SHARE)).await;
         let disk = Arc::clone(&disk);
         let look = move || {
             let start = Instant::now();
             (disk.is_over(&tree::members(root)), start.elapsed())
         };
-        match spawn_blocking(look).await {
+        took = match spawn_blocking(look).await {
             Ok((true, _)) => return,
-            Ok((false, took)) => sleep(DISK_PERIOD.max(took * DISK_SHARE)).await,
-            Err(_) => sleep(DISK_PERIOD).await,
-        }
+            Ok((false, took)) => took,
+            Err(_) => Duration::ZERO,
+        };
     }
 }
 
