@@ -75,7 +75,7 @@ pub(crate) enum RegistryDate {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum FromUpload {
-    /// The version, for a source that has a placeholder or asks git.
+    /// The version, for a source that has a placeholder or asks git, and the files in which it replaces that placeholder.
     Version,
     /// The commit that the package names.
     Commit,

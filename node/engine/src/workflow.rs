@@ -18,6 +18,7 @@ use quorate_proto::PackageType;
 
 pub(crate) use commit::Texts;
 pub(crate) use jobs::version_in;
+pub(crate) use publish::publishes_to_npm;
 pub(crate) use scope::{inside, may_be_hint};
 
 const FOLDER: &str = ".github/workflows";
@@ -44,8 +45,8 @@ pub struct Publication {
     pub needed: Vec<Job>,
     /// The publishing job, with only the steps and commands before it publishes.
     pub job: Job,
-    /// The command that publishes. For an action, `words` has its name and `text` is empty. `folder` is the folder that is
-    /// published from: it includes the argument of `npm publish FOLDER`.
+    /// The command that publishes. For an action, `words` has its name, and `text` has its input `publish` or is empty.
+    /// `folder` is the folder that is published from: it includes the argument of `npm publish FOLDER`.
     pub publish: Command,
 }
 

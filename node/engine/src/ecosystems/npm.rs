@@ -184,7 +184,7 @@ impl Ecosystem for Npm {
     }
 
     fn find(&self, release: &Release<Facts>, candidate: &Candidate, tree: &Path) -> Result<(PathBuf, Source), ResolveError> {
-        Source::read(tree, candidate, &release.facts).map(|source| (source.folder.clone(), source))
+        Source::read(tree, candidate, release).map(|source| (source.folder.clone(), source))
     }
 
     /// Only the source shows what else is worth a try, so every other attempt comes from [`Self::hinted_attempt`].

@@ -1,8 +1,10 @@
 //! Rebuilds Python packages: wheels for every platform, source distributions, and compiled wheels in their build images.
 
 mod attempts;
+mod cmake;
 pub mod hints;
 mod image;
+mod javascript;
 pub mod plan;
 mod python_version;
 pub mod resolve;
@@ -48,6 +50,7 @@ use crate::recipe::{Git, Install, Output, Recipe, RegistryDate, WrittenRecipe};
 use crate::without;
 use crate::workflow;
 use hints::Hints;
+use javascript::JavaScript;
 use plan::{Attempt, Basis, Generator, Route, Toolchain};
 use proxy::Withheld;
 use python_version::Needs;
@@ -70,6 +73,7 @@ pub struct Source {
     hints: Hints,
     /// Data files of the tree that were published compressed.
     compressed: Vec<PathBuf>,
+    javascript: Option<JavaScript>,
 }
 
 /// A recipe that is ready to run, with the image in which it compiles a wheel.
@@ -237,7 +241,10 @@ impl Ecosystem for Pypi {
         let hints =
             image::hints(&publications, &release.file, &folder).unwrap_or_else(|| Hints::of(&publications, release.facts.target, &folder));
         let compressed = compressed::find(tree, &folder, &manifest.text, &release.facts.metadata.compressed);
-        Ok((folder, Source { manifest, hints, compressed }))
+        let package =
+            javascript::Package { folder: &folder, manifests: &manifest.text, file: &release.path, named: hints.node_folder.as_deref() };
+        let javascript = (candidate.source.kind == SourceKind::Git).then(|| JavaScript::find(tree, &package)).flatten();
+        Ok((folder, Source { manifest, hints, compressed, javascript }))
     }
 
     fn next_attempt(&self, tried: &[Tried<Attempt>], release: &Release<Facts>, candidate: &Candidate) -> Option<Attempt> {
@@ -274,7 +281,7 @@ impl Ecosystem for Pypi {
         let is_replaced = attempt.toolchain == Toolchain::OfWorkflow && written.is_some_and(WrittenRecipe::has_commands);
         let attempt = if is_replaced { Attempt { route: Route::Direct, toolchain: Toolchain::AsPublished } } else { attempt };
         let generator_until = if attempt.toolchain == Toolchain::AsOfGenerator { self.generator_until(release).await } else { None };
-        let Source { manifest, hints, compressed } = &laid_out.manifest;
+        let Source { manifest, hints, compressed, javascript } = &laid_out.manifest;
         let builder = Box::pin(self.builder(release, candidate)).await?;
         let (python, is_of_workflow) = self.python(release, hints, attempt.toolchain).await?;
         let head = candidate.head();
@@ -298,6 +305,12 @@ impl Ecosystem for Pypi {
         hints.apply(&mut plan, attempt.toolchain, &manifest.text);
         if let Some(builder) = &builder {
             builder.apply(&mut plan);
+        } else {
+            cmake::provide(&mut plan, hints.has_workflow);
+        }
+        // An uploader can add a script, so the attempt after a failed installation goes without this one.
+        if let Some(javascript) = javascript.as_ref().filter(|_| builder.is_none() && attempt.toolchain != Toolchain::AsOfUpload) {
+            javascript.apply(&mut plan, basis.uploaded_at.map(Timestamp::unix_seconds), self.context.toolchains);
         }
         if !compressed.is_empty() {
             let reason = "the published wheel has these data files of the source compressed, and the source's manifest packs such files";

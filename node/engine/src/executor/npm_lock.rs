@@ -63,8 +63,13 @@ pub enum LockKind {
 }
 
 impl LockKind {
-    /// The kinds whose versions npm can install, in the order in which they are looked for.
+    /// The kinds of the package managers that run on node.
     pub const ALL: [Self; 4] = [Self::Shrinkwrap, Self::Npm, Self::Yarn, Self::Pnpm];
+
+    /// Returns all kinds, in the order in which they are looked for.
+    pub(crate) fn searched() -> Vec<Self> {
+        Self::ALL.into_iter().chain([Self::Bun]).collect()
+    }
 
     /// The file's name.
     pub fn file(self) -> &'static str {
@@ -128,7 +133,7 @@ pub(crate) fn read(tree: &Path, directories: &[&Path], client: ToolName) -> io::
     };
     let mut locks = Vec::new();
     for directory in directories {
-        for kind in own.into_iter().chain(LockKind::ALL) {
+        for kind in own.into_iter().chain(LockKind::searched()) {
             if let Some(bytes) = tree::read(tree, directory.join(kind.file()), LOCK_BYTES_MAX)? {
                 locks.push(parse(kind, &bytes));
                 break;

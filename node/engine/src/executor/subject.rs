@@ -69,6 +69,13 @@ pub(crate) struct Taken {
 pub(crate) enum UploadValue {
     /// The version, for a source that has only a placeholder.
     Version(String),
+    /// The files in which that version takes the place of the source's `placeholder` after the build.
+    StampedFiles {
+        placeholder: String,
+        names: Vec<String>,
+    },
+    /// The manifest ends with a newline, which `npm version` adds if a release tool runs it on a generated manifest.
+    FinalNewline,
     /// The variables that tell a Python build its version and its branch.
     VersionVariables(Variables),
     /// The commit that the package names.
@@ -203,7 +210,7 @@ impl UploadValue {
     /// Returns the name under which a recipe allows the value.
     pub(crate) fn kind(&self) -> FromUpload {
         match self {
-            Self::Version(_) | Self::VersionVariables(_) => FromUpload::Version,
+            Self::Version(_) | Self::StampedFiles { .. } | Self::FinalNewline | Self::VersionVariables(_) => FromUpload::Version,
             Self::Commit { .. } => FromUpload::Commit,
             Self::Time(_) => FromUpload::Time,
             Self::FileList(_) => FromUpload::FileList,

@@ -70,6 +70,11 @@ pub(super) fn is_mentioned(text: &str) -> bool {
     ["publish", "twine", "maturin", "release", "changesets"].iter().any(|word| text.contains(word))
 }
 
+/// Returns whether a line of shell starts a tool that publishes to an npm registry.
+pub(crate) fn publishes_to_npm(line: &str) -> bool {
+    shell::split(line).iter().any(|command| NPM.publishes(&command.words))
+}
+
 /// The publications of the workflow `file`.
 pub(super) fn all(file: &Path, jobs: &[Linked], kind: PackageType) -> Vec<(Rank, Publication)> {
     let signs = [(PackageType::Npm, NPM), (PackageType::Pypi, PYPI), (PackageType::Cargo, CARGO)];
@@ -134,7 +139,10 @@ fn cut(job: &Job, actions: &[&str], publishes: impl Fn(&[String]) -> bool) -> Op
                 (is_real && actions.contains(&action.as_str())).then_some(())?;
                 let named = inputs.get("package").or(inputs.get("cwd")).map(|path| path.trim_end_matches("package.json"));
                 let folder = named.and_then(|path| inside(Path::new(""), path)).unwrap_or_default();
-                (None, Command { text: String::new(), words, folder, variables: step.variables.clone() })
+                (
+                    None,
+                    Command { text: inputs.get("publish").cloned().unwrap_or_default(), words, folder, variables: step.variables.clone() },
+                )
             }
             Work::Run { commands, .. } => {
                 let at = commands.iter().position(|command| publishes(&command.words) && !is_rehearsal(&command.words))?;

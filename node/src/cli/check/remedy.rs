@@ -69,6 +69,8 @@ const ASSISTS: &[(&[&str], &str)] = &[
         "a new or changed recipe counts only once the release would pass without a rebuild, so the usual cooldown applies to it",
     ),
     (&["unused-recipe", "left-out-step"], "commit a recipe that builds as you do, after trying it with `quorate-node rebuild --recipe`"),
+    (&["javascript"], "no change is needed if the Node.js project has a committed lock file"),
+    (&["build-tool"], "name this tool with its version among the requirements of the build system"),
     (&["javac-only"], "nodes run no Gradle plugin, so commit a recipe for every member that one generates or changes"),
     (&["local-recipe"], "commit the recipe, so that every node follows it"),
     (&["definition", "definition-drift"], "only nodes that have this definition use it: check again without --definitions"),

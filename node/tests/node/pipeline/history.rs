@@ -1,5 +1,6 @@
 //! Holds Python releases against their repository and their predecessors.
 
+mod tools;
 pub(crate) mod track;
 mod vouched;
 

@@ -123,6 +123,11 @@ fn helper(version: &'static str, time: &'static str) -> Listed {
     Listed::new("helper", version, time, tarball(&files))
 }
 
+/// Serves `helper` 1.0.0 to the build of another type of package.
+pub(super) async fn helper_registry() -> String {
+    registry(vec![helper("1.0.0", BEFORE)], &Counted::default()).await
+}
+
 /// Packs files without npm.
 fn tarball(files: &[(&str, &str)]) -> Vec<u8> {
     let mut tar = tar::Builder::new(GzEncoder::new(Vec::new(), Compression::fast()));

@@ -23,7 +23,6 @@ use crate::fetch::Inputs;
 use crate::proxy::describe;
 use crate::rebuild::blocking;
 use outputs::{RebuiltOutput, is_javascript};
-use plan::BunProject;
 
 /// The build that an action needs.
 pub(crate) struct BundleRequest<'a> {
@@ -93,8 +92,7 @@ impl Npm {
         let (root, candidate) = (build_dir.source(), request.candidate);
         lay_out(&root, request).await?;
         let found = project::find(&root, request.directory, request.generated)?;
-        let bun = BunProject::find(&root, &found.folder, &found.project)?;
-        let plan = plan::plan(&found, bun.as_ref(), candidate, request.bundled().cloned().collect(), self.context.toolchains)?;
+        let plan = plan::plan(&found, candidate, request.bundled().cloned().collect(), self.context.toolchains)?;
         let subject = Subject::new(candidate, &"action".parse().expect("a word is a file name"), None, OwnRegistry::None);
         let shared_as = Some(Path::new(".").join(request.directory).display().to_string());
         let execution = self.executor.prepare(plan, Subject { shared_as, ..subject }).await?;
@@ -107,7 +105,7 @@ impl Npm {
         let built_with = tools_in_words(&execution.tools.described());
         let parameters = object(json!({ "builtWith": built_with, "project": folder.to_string_lossy(), "scripts": ran }));
         let mut described = execution.describe(format!("{built_with}; {}", ran.join(", ")), parameters);
-        let has_git_dependencies = bun.map_or(project.lock.is_some_and(|lock| lock.has_git_dependencies), |bun| bun.has_git_dependencies);
+        let has_git_dependencies = project.lock.is_some_and(|lock| lock.has_git_dependencies);
         let lacks_source = candidate.lacks.iter().any(|lack| !matches!(lack, Lack::Content(_)));
         let is_complete = !lacks_source && !has_git_dependencies && of_build.iter().all(|said| said.name != LEFT_OUT_REQUIREMENTS);
         let assists = [std::mem::take(&mut described.assists), of_build].concat();

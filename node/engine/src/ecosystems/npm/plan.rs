@@ -24,7 +24,7 @@ use std::path::{Path, PathBuf};
 use quorate_inspect::definition::Settings;
 use quorate_inspect::registry::npm::release::Facts;
 
-use super::source::{Project, Source};
+use super::source::{Project, Source, bun};
 use crate::build_dir::Failure;
 use crate::ecosystem::{ToolchainUse, assist};
 use crate::executor::subject::{Plan, UploadValue};
@@ -62,7 +62,8 @@ pub(crate) fn plan(evidence: Evidence<'_>, attempt: Attempt) -> Result<(Plan, Ve
     let mut assists = Vec::new();
     let commands = Commands::of(source, attempt, &packer, &mut assists)?;
     let is_cleaned = packer::is_cleaned(&facts.archive, &source.project);
-    let needs = install::Needs { commands: &commands, packer: &packer, manager, is_cleaned };
+    let is_bun = bun::is_installer(&source.project) && evidence.toolchains == ToolchainUse::Exact && attempt.installer != Installer::Npm;
+    let needs = install::Needs { commands: &commands, packer: &packer, manager, is_bun, is_cleaned };
     let install = install::plan(source, attempt, &needs, &mut assists)?;
     let runner = install.as_ref().and_then(|install| install.manager.clone());
     let is_linked = install.as_ref().is_some_and(|install| install.links_workspace);

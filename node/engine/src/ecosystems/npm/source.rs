@@ -1,6 +1,8 @@
 //! Reads the manifest and the lock file of an npm package from a source tree. Runs nothing from it.
 
+pub(crate) mod bun;
 pub mod siblings;
+pub(super) mod stamped;
 
 use std::collections::BTreeSet;
 use std::os::unix::fs::PermissionsExt as _;
@@ -8,6 +10,7 @@ use std::path::{Path, PathBuf};
 
 use quorate_inspect::checkout::tree;
 use quorate_inspect::registry::npm::release::{Archive, Facts, manifest as release_manifest};
+use quorate_inspect::release::Release;
 use quorate_inspect::source::{Candidate, ResolveError};
 use quorate_proto::PackageType;
 use quorate_registries::cache::digest_of;
@@ -24,7 +27,7 @@ use siblings::Sibling;
 /// The file that names what npm leaves out of a package.
 pub const IGNORE_FILE: &str = ".npmignore";
 
-pub(super) const MANIFEST_BYTES_MAX: u64 = 4 << 20;
+pub(crate) const MANIFEST_BYTES_MAX: u64 = 4 << 20;
 /// Limits for the search for a package: depth and number of folders.
 const DEPTH_MAX: usize = 4;
 const FOLDERS_MAX: usize = 4000;
@@ -43,6 +46,10 @@ pub struct Source {
     pub(crate) repository_name: Option<String>,
     /// The time of the source, in Unix seconds.
     pub(crate) time: Option<i64>,
+    /// The version of Bun, if the project uses it.
+    pub(crate) bun: Option<String>,
+    /// The published files that have the release's version where the source may have a placeholder.
+    pub(crate) stamped: Vec<String>,
 }
 
 /// Where the source has the published files. Each is named by its path in the package.
@@ -94,14 +101,19 @@ pub struct Project {
 
 impl Source {
     /// Finds the published package in the files of a candidate.
-    pub(super) fn read(tree: &Path, candidate: &Candidate, facts: &Facts) -> Result<Self, ResolveError> {
-        let Facts { name, version, directory, archive, .. } = facts;
+    pub(super) fn read(tree: &Path, candidate: &Candidate, release: &Release<Facts>) -> Result<Self, ResolveError> {
+        let Facts { name, version, directory, archive, .. } = &release.facts;
         let (folder, project) = match candidate.directory.as_deref().and_then(Path::to_str) {
             Some(folder) => chosen(tree, name, version, folder)?,
             None => find(tree, name, version, directory.as_deref())?,
         };
         let (files, commit) = (SourceFiles::of(tree, &folder, &project, archive), candidate.source.commit.clone());
-        Ok(Self { project, folder, files, commit, repository_name: repository_name(candidate), time: candidate.time })
+        // The comparison reports an archive that cannot be read.
+        let stamped = stamped::placeholder(&project).and_then(|text| stamped::files(&release.path, text, &version.to_string()).ok());
+        let stamped =
+            stamped.into_iter().flatten().filter(|name| archive.members.contains_key(name) && !files.same.contains(name)).collect();
+        let (bun, repository_name) = (bun::version(tree, &project), repository_name(candidate));
+        Ok(Self { project, folder, files, commit, repository_name, time: candidate.time, bun, stamped })
     }
 }
 
@@ -181,7 +193,7 @@ pub fn find(tree: &Path, name: &PackageName, wanted: &Version, named: Option<&st
 }
 
 /// Reads the project in `folder`, whose `package.json` has these bytes.
-pub(super) fn project_in(tree: &Path, folder: &Path, manifest_text: Vec<u8>) -> Result<Project, ResolveError> {
+pub(crate) fn project_in(tree: &Path, folder: &Path, manifest_text: Vec<u8>) -> Result<Project, ResolveError> {
     let (lock, root, further_lock) = lock_above(tree, folder)?;
     let has_ignore_file = tree::open(tree, &folder.join(IGNORE_FILE))?.is_some();
     let manifest = release_manifest(&manifest_text);
@@ -243,11 +255,12 @@ fn lock_above(tree: &Path, folder: &Path) -> Result<(Option<Lock>, PathBuf, Opti
     Ok((None, workspace.unwrap_or_else(|| folder.to_owned()), None))
 }
 
-/// The lock file of a folder. Of several, the one of the package manager that the manifest names.
+/// The lock file of a folder. Of several, the one of the package manager that the project names.
 fn lock_in(tree: &Path, folder: &Path) -> Result<Option<Lock>, ResolveError> {
     let manifest = manifest_in(tree, folder)?.unwrap_or_default();
-    let mut kinds = LockKind::ALL;
-    kinds.sort_by_key(|kind| declared_in(&manifest).is_none_or(|(name, _)| name == "npm" || !kind.file().starts_with(name)));
+    let by_file = tree::open(tree, &folder.join(bun::VERSION_FILE))?.map(|_| "bun");
+    let (named, mut kinds) = (declared_in(&manifest).map(|(name, _)| name).or(by_file), LockKind::searched());
+    kinds.sort_by_key(|kind| named.is_none_or(|name| name == "npm" || !kind.file().starts_with(name)));
     for kind in kinds {
         if let Some(bytes) = tree::read(tree, folder.join(kind.file()), LOCK_BYTES_MAX)? {
             return Ok(Some(lock::parse(kind, &bytes)));
@@ -295,7 +308,7 @@ fn licences(tree: &Path, root: &Path) -> Result<Vec<String>, ResolveError> {
 }
 
 /// Folders that may have the package. The top folder is first, deeper ones follow.
-pub(super) fn folders(tree: &Path) -> Vec<PathBuf> {
+pub(crate) fn folders(tree: &Path) -> Vec<PathBuf> {
     tree::levels(tree, &[".git", "node_modules"]).take(1 + DEPTH_MAX).flatten().take(FOLDERS_MAX).collect()
 }
 

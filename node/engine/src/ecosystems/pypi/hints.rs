@@ -38,6 +38,10 @@ pub struct Hints {
     pub python: Option<u64>,
     /// Whether the job builds the wheel from a source distribution.
     pub is_through_source: bool,
+    /// Whether any release workflow was found.
+    pub(super) has_workflow: bool,
+    /// The directory in which the job first runs a script of a Node.js project.
+    pub(super) node_folder: Option<PathBuf>,
 }
 
 /// Returns a command that prepares the tree. It was written for a machine with a network and more tools, so each of its lines may fail.
@@ -80,6 +84,8 @@ impl Hints {
             variables: build.variables.clone().into_iter().filter(|(name, _)| !COSMETIC.contains(&name.as_str())).collect(),
             requirements: installed.take(REQUIREMENTS_MAX).collect(),
             scripts,
+            has_workflow: true,
+            node_folder: job.commands().take_while(is_earlier).find(|it| starts_node(it) && prepares(it)).map(|it| it.folder.clone()),
             python: job.tools.get(&Tool::Python).and_then(minor),
             is_through_source: (has(build, &["-m", "build"]) || has(build, &["uv", "build"])) && !has_any(build, &["--wheel", "-w"]),
         }
@@ -166,10 +172,15 @@ fn scripts_of(step: &Step, earlier: &[&Command]) -> Vec<recipe::Command> {
     }
 }
 
+fn starts_node(command: &Command) -> bool {
+    command.words.first().is_some_and(|program| super::javascript::PROGRAMS.contains(&program.as_str()))
+}
+
 fn prepares(command: &Command) -> bool {
     let words = &command.words[if command.words.starts_with(&["uv".to_owned(), "run".to_owned()]) { 2 } else { 0 }..];
     let Some(program) = words.first() else { return false };
-    let is_program = PREPARING.split(' ').any(|known| known == program) || program.contains('/') && !program.starts_with(['/', '$']);
+    let is_own_script = program.contains('/') && !program.starts_with(['/', '$']);
+    let is_program = PREPARING.split(' ').any(|known| known == program) || is_own_script || starts_node(command);
     let is_other = |part: &str| OTHER_PURPOSES.split(' ').any(|other| other == part);
     let has_other_purpose = words.iter().take(3).flat_map(|word| word.split(['/', '.', '-', '_'])).any(is_other);
     let writes = program == "echo" && has_any(command, &[">", ">>"]) && !command.text.contains("GITHUB_");

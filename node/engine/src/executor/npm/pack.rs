@@ -28,6 +28,9 @@ const PACKINGS_MAX: usize = 8;
 /// Runs `clean-publish`, which leaves the package in a new folder, and gives that folder a fixed name. Depending on the version it was
 /// `tmpXXXXXXa1b2c3` or `tmpa1b2c3`.
 const CLEAN: &str = r#"PATH="$1/node_modules/.bin:$PATH" clean-publish --without-publish && mv -T "$(ls -dt tmp*/ | head -n 1)" "$2""#;
+/// Arguments: a script for `sed`, and the files that it changes if the build has made them.
+const STAMP: &str = r#"script=$1; shift; for file; do [ ! -f "./$file" ] || sed -i -e "$script" "./$file" || exit; done"#;
+const END_MANIFEST: &str = r#"[ -z "$(tail -c 1 package.json)" ] || echo >>package.json"#;
 const WITHOUT_MODES: &str = "find . -name node_modules -prune -o -type f -perm /111 -exec chmod a-x {} +";
 /// Packs the head of the source tree. `gzip -n` writes neither a name nor a time.
 const GIT_ARCHIVE: &str = r#"GIT_CONFIG_NOSYSTEM=1 GIT_CONFIG_GLOBAL=/dev/null GIT_ATTR_NOSYSTEM=1 \
@@ -134,6 +137,7 @@ async fn prepare(session: &mut Session<'_>, step: &NodePack, mut folder: String)
         let copy = ["cp", "-n", "-t", &folder, "--"].map(str::to_owned).into_iter().chain(licences.iter().map(|path| session.inside(path)));
         session.run(session.offline(copy)).await?;
     }
+    write_version(session, &folder).await?;
     if step.clean_publish {
         let installed = session.recipe.install.iter().find_map(|step| Some(session.inside(&step.of_node()?.1.directory)));
         let cleaned = format!("{folder}/cleaned-package");
@@ -147,6 +151,22 @@ async fn prepare(session: &mut Session<'_>, step: &NodePack, mut folder: String)
         session.run(session.offline_in(&folder, ["sh", "-c", WITHOUT_MODES])).await?;
     }
     Ok(folder)
+}
+
+/// Does what a release tool does that writes the version after the build.
+async fn write_version(session: &mut Session<'_>, folder: &str) -> Result<(), BuildError> {
+    let subject = session.subject;
+    let Some(version) = from_upload!(subject, UploadValue::Version(version) => version) else { return Ok(()) };
+    if let Some((placeholder, names)) = from_upload!(subject, UploadValue::StampedFiles { placeholder, names } => (placeholder, names)) {
+        // Both texts consist of letters, digits, dots, hyphens and plus signs.
+        let script = format!("s/{}/{version}/g", placeholder.replace('.', "[.]"));
+        let stamp = ["sh", "-c", STAMP, "sh", &script].into_iter().chain(names.iter().map(String::as_str));
+        session.run(session.offline_in(folder, stamp)).await?;
+    }
+    if from_upload!(subject, UploadValue::FinalNewline => ()).is_some() {
+        session.run(session.offline_in(folder, ["sh", "-c", END_MANIFEST])).await?;
+    }
+    Ok(())
 }
 
 /// Packs a folder. It runs no scripts, because they could change the files again. yarn 2 and later cannot be kept from that.

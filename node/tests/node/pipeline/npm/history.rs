@@ -2,6 +2,7 @@
 
 mod counting;
 mod recipes;
+mod release_tools;
 mod republished;
 mod track;
 

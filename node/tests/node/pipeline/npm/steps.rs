@@ -53,6 +53,16 @@ async fn the_folder_that_the_manifest_names_is_packed() {
     assert_eq!(judged(&finding, "packed-folder"), (true, true), "{:?}", finding.outcome);
 }
 
+#[tokio::test]
+async fn a_generated_manifest_gets_the_version_and_its_final_newline() {
+    let build = "mkdir pkg && echo 1 > pkg/index.js && printf %s \"$(cat package.json)\" > pkg/package.json";
+    let fields = |version: &str| manifest(&json!({ "version": version, "scripts": { "build": build } }));
+    let (source, published) = (fields("0.0.0-development"), fields("1.0.0"));
+    let files = [("package.json", published.as_str()), ("index.js", "1\n")];
+    let Some(finding) = rebuilt_from(&[("package.json", &source)], &files, Vec::new()).await else { return };
+    assert_eq!(judged(&finding, "version"), (true, true), "{:?}", finding.outcome);
+}
+
 const WORKFLOW: &str = ".github/workflows/release.yml";
 
 #[tokio::test]

@@ -28,6 +28,8 @@ pub(super) struct BundleProject {
     pub(super) scripts: BundleScripts,
     /// The major version of node that the repository names.
     pub(super) node: Option<u64>,
+    /// The version of Bun, if the project uses it.
+    pub(super) bun: Option<String>,
 }
 
 /// Finds the nearest project above the generated files that has a script for them, or else such a project elsewhere in the tree.
@@ -47,7 +49,7 @@ pub(super) fn find(root: &Path, directory: &str, generated: &BTreeSet<String>) -
             // Other workflows may set up any version of node, for example to test the action with it.
             let of_workflow = || checking.iter().find_map(|job| major_of(job.tools.get(&Tool::Node)?));
             let node = node_in_files(root, &folder).or_else(of_workflow).or_else(|| node_of_runner(root, directory));
-            return Ok(BundleProject { folder, project, scripts, node });
+            return Ok(BundleProject { folder, bun: source::bun::version(root, &project), project, scripts, node });
         }
     }
     Err(Failure::found(Phase::Plan, "no package.json of the commit has a script that builds the action's generated files").into())

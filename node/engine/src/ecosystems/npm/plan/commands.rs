@@ -52,6 +52,9 @@ impl<'a> Commands<'a> {
             ));
             scripts.insert(0, Step { script: "build".to_owned(), of: Owner::Workspace });
         }
+        if attempt.effort != Effort::Least && workflow.is_none() && !scripts.is_empty() && source.files.needs_build() {
+            scripts.splice(0..0, versioning(project));
+        }
         if let Some(program) = online_program(project, &scripts) {
             return Err(Failure::found(
                 Phase::Plan,
@@ -151,6 +154,12 @@ fn chosen(source: &Source, workflow: Option<&Workflow>, assists: &mut Vec<Assist
         own.splice(0..0, scripts::steps_of_siblings(&project.siblings, assists));
     }
     (own, reserve)
+}
+
+/// Returns the scripts that write the versions of the package and its siblings into their sources.
+fn versioning(project: &Project) -> Vec<Step> {
+    let siblings = project.siblings.iter().map(|sibling| (&sibling.manifest, Owner::Sibling(sibling.folder.clone())));
+    siblings.chain([(&project.manifest, Owner::Publishing)]).filter_map(|(manifest, of)| scripts::versioning(manifest, of)).collect()
 }
 
 /// Returns whether the workspace has a script `build` that the steps go without. Packages may use each other without saying so.

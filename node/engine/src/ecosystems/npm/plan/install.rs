@@ -24,6 +24,8 @@ pub(super) struct Needs<'a> {
     pub(super) packer: &'a Packer,
     /// The project's own package manager, if it may install.
     pub(super) manager: Option<Manager>,
+    /// Whether Bun installs.
+    pub(super) is_bun: bool,
     /// Whether `clean-publish` prepares the package.
     pub(super) is_cleaned: bool,
 }
@@ -60,6 +62,8 @@ pub(super) fn plan(
             let siblings = project.siblings.iter().map(|sibling| &sibling.folder);
             step.packages = [&project.root, &source.folder].into_iter().chain(siblings).map(|folder| Directory::of(folder)).collect();
         }
+    } else if is_run && needs.is_bun {
+        step.versions = Some(Versions::Lock);
     } else if is_run || needs.is_cleaned || is_bundling(source) {
         by_npm(source, attempt, needs, &mut step, assists);
     } else {
@@ -69,7 +73,8 @@ pub(super) fn plan(
     let reason = "these tools only check or release, so the build first went without them";
     assists.extend((!unused.is_empty()).then(|| assist("skipped-checks", &unused.join(" "), reason)));
     let links_workspace = project.workspace.is_some() && (!step.packages.is_empty() || !project.is_lerna);
-    Ok(Some(Installation { step: installer::step(manager.as_ref(), step), manager, links_workspace }))
+    let step = if is_run && needs.is_bun { Install::Bun(step) } else { installer::step(manager.as_ref(), step) };
+    Ok(Some(Installation { step, manager, links_workspace }))
 }
 
 /// Returns whether a manager packs only an installed project. pnpm reads the versions for `workspace:` from the installed packages.

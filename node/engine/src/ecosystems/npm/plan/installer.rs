@@ -1,4 +1,4 @@
-//! Finds the project's own package manager and its version, if that is pnpm or yarn. Pure.
+//! Finds the project's own package manager and its version, if that is not npm. Pure.
 
 use std::fmt;
 
@@ -7,10 +7,10 @@ use semver::Version;
 
 use super::era::newest_of;
 use crate::ecosystem::assist;
-use crate::ecosystems::npm::source::{Project, declared_in};
+use crate::ecosystems::npm::source::{Project, bun, declared_in};
 use crate::executor::npm_lock::LockKind;
 use crate::executor::toolchains::node::{loose, version_text};
-use crate::recipe::{Install, NodeInstall, ToolName};
+use crate::recipe::{Directory, Install, NodeInstall, ToolName, Versions};
 use crate::workflow::Tool;
 
 /// Since when most publishers used each major version of pnpm, in Unix seconds.
@@ -117,6 +117,31 @@ pub(crate) fn step(manager: Option<&Manager>, install: NodeInstall) -> Install {
         Some(Manager::Yarn(_)) => Install::Yarn(install),
         None => Install::Npm(install),
     }
+}
+
+/// Returns the installation of a whole project by its own package manager, and that tool unless it is npm.
+pub(crate) fn of_project(project: &Project, bun: Option<&str>, date: Option<i64>) -> (Option<(ToolName, String)>, Install) {
+    let locked = whole(project, if project.lock.is_some() { Versions::Lock } else { Versions::Date });
+    match (bun.filter(|_| bun::is_installer(project)), own(project, date)) {
+        (Some(version), _) => (Some((ToolName::Bun, version.to_owned())), Install::Bun(locked)),
+        (None, Some(manager)) => (Some(manager.tool()), step(Some(&manager), locked)),
+        (None, None) => (None, by_npm(project)),
+    }
+}
+
+/// Returns the installation of a whole project by npm, with the versions of any lock file.
+pub(crate) fn by_npm(project: &Project) -> Install {
+    let versions = match &project.lock {
+        Some(lock) if lock.kind.is_npms() && project.is_locked() => Versions::Lock,
+        Some(_) => Versions::ForeignLock,
+        None => Versions::Date,
+    };
+    Install::Npm(whole(project, versions))
+}
+
+fn whole(project: &Project, versions: Versions) -> NodeInstall {
+    let further_lock = project.further_lock.as_deref().map(Directory::of);
+    NodeInstall { directory: Directory::of(&project.root), versions: Some(versions), further_lock, ..NodeInstall::default() }
 }
 
 #[cfg(test)]

@@ -62,9 +62,11 @@ pub fn packer(archive: &Archive, project: &Project, date: Option<i64>) -> Packer
 }
 
 /// Whether `clean-publish` prepared the package: the project requires it, and what it removes was not published.
+///
+/// A project that names the directory to publish starts the tool in a script of its own.
 pub fn is_cleaned(archive: &Archive, project: &Project) -> bool {
     let is_gone = !project.manifest["devDependencies"].is_null() && archive.manifest["devDependencies"].is_null();
-    is_gone && archive.manifest.is_object() && cleaner(project).is_some()
+    is_gone && archive.manifest.is_object() && cleaner(project).is_some() && project.manifest["publishConfig"]["directory"].is_null()
 }
 
 /// The requirement for `clean-publish`, as `name@range`.

@@ -124,6 +124,12 @@ pub fn reserve(manifest: &Value, steps: &[Step]) -> Vec<Step> {
     ["build"].into_iter().chain(again).map(|name| Step { script: name.to_owned(), of: Owner::Publishing }).collect()
 }
 
+/// Returns the script that `npm version` runs, if it may write the version into a source file that git ignores.
+pub(super) fn versioning(manifest: &Value, of: Owner) -> Option<Step> {
+    let first = commands(script(manifest, "version")?).next().and_then(program)?;
+    matches!(first, "node" | "genversion").then(|| Step { script: "version".to_owned(), of })
+}
+
 /// Whether the steps run the commands of this script.
 fn reaches(manifest: &Value, steps: &[Step], name: &str) -> bool {
     script(manifest, name).is_some_and(|text| texts(manifest, steps).contains(&text))
@@ -240,6 +246,11 @@ pub fn online_program<'a>(manifest: &'a Value, steps: &[Step]) -> Option<&'a str
 /// Whether the steps leave the build to a task runner, which builds the needed packages of the workspace itself.
 pub fn is_delegated(manifest: &Value, steps: &[Step]) -> bool {
     started(manifest, steps).any(|program| matches!(program, "nx" | "turbo"))
+}
+
+/// Returns whether the steps start Bun.
+pub(super) fn starts_bun(manifest: &Value, steps: &[Step]) -> bool {
+    started(manifest, steps).any(|program| matches!(program, "bun" | "bunx"))
 }
 
 /// Whether the steps start Go, or a program that may start it.

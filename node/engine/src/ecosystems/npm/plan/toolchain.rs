@@ -1,4 +1,4 @@
-//! Chooses the node, the npm and the compilers of an npm recipe. Pure.
+//! Chooses the runtimes, the npm and the compilers of an npm recipe. Pure.
 
 use std::path::Path;
 
@@ -12,6 +12,7 @@ use super::packer::{self, Packer};
 use super::{Evidence, scripts};
 use crate::build_dir::Failure;
 use crate::ecosystem::{ToolchainUse, assist};
+use crate::ecosystems::npm::source::bun;
 use crate::executor::toolchains::node::loose;
 use crate::recipe::{Directory, Install, ToolName, ToolVersions};
 use crate::workflow::Tool;
@@ -65,6 +66,9 @@ pub(super) fn choose(evidence: Evidence<'_>, attempt: Attempt, needs: &Needs<'_>
         assists.push(assist("packer", &manager.to_string(), "the published file has the form that it writes"));
     }
     let manifest = &source.project.manifest;
+    let by_scripts = || scripts::starts_bun(manifest, &commands.scripts).then(|| bun::OF_THE_DAY.to_owned());
+    let bun = source.bun.clone().or_else(by_scripts).filter(|_| commands.is_built() && evidence.toolchains == ToolchainUse::Exact);
+    toolchain.of_build.extend(bun.map(|version| (ToolName::Bun, version)));
     if let Some(go) = stated(Tool::Go).filter(|_| follows_workflow || scripts::starts_go(manifest, &commands.scripts)) {
         toolchain.of_build.insert(ToolName::Go, go.to_owned());
         toolchain.downloads.push(Install::Go {});

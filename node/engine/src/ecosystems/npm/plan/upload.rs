@@ -5,7 +5,7 @@ use quorate_inspect::registry::npm::release::Facts;
 use super::manifest_edits;
 use super::packer::{self, Packer};
 use crate::ecosystem::assist;
-use crate::ecosystems::npm::source::Source;
+use crate::ecosystems::npm::source::{Source, stamped};
 use crate::executor::subject::{FileList, Taken, UploadValue};
 
 /// What the rest of the recipe does.
@@ -28,6 +28,10 @@ pub(super) fn values(facts: &Facts, source: &Source, build: &Build<'_>) -> Vec<T
         let version = facts.version.to_string();
         let said = assist("version", &version, "the release process sets the version in the source's manifest");
         values.push(UploadValue::Version(version).with([said]));
+        values.extend((build.is_built && archive.manifest_text.ends_with(b"\n")).then(|| UploadValue::FinalNewline.with([])));
+    }
+    if let Some(placeholder) = stamped::placeholder(project).filter(|_| !source.stamped.is_empty()) {
+        values.push(UploadValue::StampedFiles { placeholder: placeholder.to_owned(), names: source.stamped.clone() }.with([]));
     }
     let mut assists = Vec::new();
     if let Some(edits) = manifest_edits::find(project, &archive.manifest, &mut assists).filter(|_| !build.writes_manifest) {

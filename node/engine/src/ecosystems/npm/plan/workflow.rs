@@ -5,12 +5,13 @@
 use std::path::{Path, PathBuf};
 
 use quorate_proto::result::{Assist, is_commit};
+use serde_json::Value;
 
 use super::{checks, scripts};
 use crate::ecosystem::{LEFT_OUT_STEP, WORKFLOW_ACTION, WORKFLOW_COMMANDS, WORKFLOW_VARIABLES, assist};
 use crate::ecosystems::npm::source::Source;
 use crate::recipe::{Command, Directory};
-use crate::workflow::{Command as Simple, Job, Publication, Step, Variables, Work, prepares_runner};
+use crate::workflow::{Command as Simple, Job, Publication, Step, Variables, Work, prepares_runner, publishes_to_npm};
 
 /// Most steps that are run.
 const STEPS_MAX: usize = 32;
@@ -39,15 +40,19 @@ pub(crate) struct Workflow {
 impl Workflow {
     /// Returns `None` if no workflow adds anything to the package's scripts.
     pub(crate) fn of_package(source: &Source) -> Option<Self> {
-        Self::of(source.project.publication.as_ref()?, &source.folder)
+        let Source { project, folder, .. } = source;
+        let publication = project.publication.as_ref()?;
+        let manifest = project.workspace.as_ref().filter(|_| publication.publish.folder != *folder).unwrap_or(&project.manifest);
+        Self::of(publication, folder, manifest)
     }
 
-    fn of(publication: &Publication, own: &Path) -> Option<Self> {
+    /// `manifest` has the scripts that the publishing command can call.
+    fn of(publication: &Publication, own: &Path, manifest: &Value) -> Option<Self> {
         let publish = &publication.publish;
         let folder = Some(publish.folder.clone()).filter(|folder| !own.starts_with(folder));
         // Most actions need a network. They are worth a try if something must make the published folder.
         let commands = steps(publication).flat_map(commands).filter(|command| folder.is_some() || command.uses.is_none());
-        let mut commands: Vec<_> = commands.take(STEPS_MAX).collect();
+        let mut commands: Vec<_> = commands.take(STEPS_MAX).chain(release_script(publish, manifest)).collect();
         let checks = steps(publication).flat_map(Step::commands).flat_map(|command| scripts::checks(&command.words.join(" ")));
         for name in checks {
             for command in &mut commands {
@@ -88,6 +93,22 @@ impl Workflow {
         let of_variables = (!set.is_empty()).then(|| assist(WORKFLOW_VARIABLES, &set.join(" "), &format!("{file} sets them")));
         self.commands.iter().map(of_command).chain(of_variables).collect()
     }
+}
+
+/// Returns the project's own script that publishes, if it may also build. It ends at the upload, because the sandbox has no network.
+fn release_script(publish: &Simple, manifest: &Value) -> Option<Command> {
+    let called = |name: &str| scripts::Step { script: name.to_owned(), of: scripts::Owner::Publishing };
+    let called: Vec<_> = scripts::called(manifest, &publish.text).into_iter().map(called).collect();
+    let texts = if called.is_empty() { vec![publish.text.as_str()] } else { scripts::texts(manifest, &called) };
+    let may_build = texts.into_iter().flat_map(scripts::commands).any(|command| scripts::makes(command) && !publishes_to_npm(command));
+    (may_build && !publishes_to_npm(&publish.text) && !publish.text.contains("${{")).then(|| Command {
+        run: publish.text.clone(),
+        directory: Directory::of(&publish.folder),
+        skip: scripts::idle_scripts(manifest, &called).into_iter().collect(),
+        optional: true,
+        env: publish.variables.clone(),
+        ..Command::default()
+    })
 }
 
 /// Returns the steps of the publishing job, after those of the earlier jobs that pass files on.
@@ -152,7 +173,11 @@ mod tests {
     fn assists(jobs: &str) -> Vec<String> {
         let found = publications_in(&["release.yml".into()], PackageType::Npm, &|_| Some(format!("jobs: {{ {jobs} }}")));
         assert_eq!(found.len(), 1, "{jobs}");
-        Workflow::of(&found[0], Path::new("")).iter().flat_map(Workflow::assists).map(|assist| assist.value).collect()
+        let scripts = serde_json::json!({
+            "release": "npm test && npm run build && changeset publish", "ci:publish": "changeset publish", "build": "tsc", "test": "tap",
+        });
+        let workflow = Workflow::of(&found[0], Path::new(""), &serde_json::json!({ "scripts": scripts }));
+        workflow.iter().flat_map(Workflow::assists).map(|assist| assist.value).collect()
     }
 
     #[test]
@@ -164,6 +189,20 @@ mod tests {
             assists(&format!("out: {{ steps: [{idle}, {building}, run: npm publish] }}")),
             ["pnpm build", "echo 1 > VERSION", "MODE=a"]
         );
+    }
+
+    #[test]
+    fn the_script_that_publishes_runs_if_it_may_also_build() {
+        for (step, expected) in [
+            ("run: pnpm release", &["pnpm release"][..]),
+            ("run: node scripts/publish.js", &["node scripts/publish.js"]),
+            ("{ uses: changesets/action@v1, with: { publish: pnpm release } }", &["pnpm release"]),
+            ("{ uses: changesets/action@v1, with: { publish: 'pnpm ci:publish' } }", &[]),
+            ("uses: changesets/action@v1", &[]),
+            ("run: npx semantic-release", &[]),
+        ] {
+            assert_eq!(assists(&format!("out: {{ steps: [run: npm ci, {step}] }}")), expected, "{step}");
+        }
     }
 
     #[test]

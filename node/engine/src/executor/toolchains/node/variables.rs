@@ -43,6 +43,8 @@ fn variables_of_npm() -> Variables {
         ("NX_DAEMON", "false".to_owned()),
         ("NX_NO_CLOUD", "true".to_owned()),
         ("TURBO_NO_UPDATE_NOTIFIER", "1".to_owned()),
+        // Turborepo would start ten compilers at once, which exceeds the sandbox's memory.
+        ("TURBO_CONCURRENCY", "2".to_owned()),
         ("COREPACK_ENABLE_DOWNLOAD_PROMPT", "0".to_owned()),
         // Otherwise pnpm downloads the version of itself that the source names, and fails without a network.
         ("npm_config_manage_package_manager_versions", "false".to_owned()),

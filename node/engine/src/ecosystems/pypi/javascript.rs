@@ -1,0 +1,103 @@
+//! Finds the Node.js project that makes the scripts and style sheets of a Python package, and adds its installation to a recipe.
+
+use std::fs::File;
+use std::path::{Path, PathBuf};
+
+use flate2::read::MultiGzDecoder;
+use quorate_inspect::checkout::tree;
+use quorate_inspect::registry::npm::release::read_members;
+use quorate_rules::contents::file_kinds::extension;
+
+use crate::ecosystem::{ToolchainUse, assist};
+use crate::ecosystems::npm::plan::{era, installer};
+use crate::ecosystems::npm::source::{self, MANIFEST_BYTES_MAX, Project, bun};
+use crate::executor::subject::Plan;
+use crate::recipe::{Command, Directory, ToolName};
+
+/// The programs that start the scripts of a Node.js project.
+pub(super) const PROGRAMS: [&str; 7] = ["npm", "npx", "pnpm", "yarn", "jlpm", "bun", "node"];
+/// The file with the custom build hook of a project that uses hatchling.
+const HOOK_FILE: &str = "hatch_build.py";
+const WEB_EXTENSIONS: [&str; 3] = ["js", "mjs", "css"];
+/// The maximum number of published files that are looked for in the source, and of the directories below which they may lie.
+const NAMES_MAX: usize = 2000;
+const PARENTS_MAX: usize = 64;
+
+/// A Node.js project in the source of a Python package.
+#[derive(Clone, Debug)]
+pub(super) struct JavaScript {
+    /// The directory of its `package.json`.
+    folder: PathBuf,
+    project: Project,
+    bun: Option<String>,
+    /// Whether the build backend starts its scripts.
+    is_built_by_backend: bool,
+}
+
+/// The Python package for which a Node.js project is looked for.
+pub(super) struct Package<'a> {
+    pub(super) folder: &'a Path,
+    /// The text of its manifests.
+    pub(super) manifests: &'a str,
+    /// The published wheel or source distribution.
+    pub(super) file: &'a Path,
+    /// The directory in which the release workflow starts one of the [`PROGRAMS`].
+    pub(super) named: Option<&'a Path>,
+}
+
+impl JavaScript {
+    /// Returns the project if the package has a script or a style sheet that the source lacks.
+    pub(super) fn find(tree: &Path, package: &Package<'_>) -> Option<Self> {
+        let read = |path: PathBuf| tree::read(tree, path, MANIFEST_BYTES_MAX).ok().flatten();
+        let near = package.named.into_iter().chain(package.folder.ancestors()).map(Path::to_owned);
+        let below = std::iter::once_with(|| source::folders(tree)).flatten().filter(|folder| folder.starts_with(package.folder));
+        let (manifest, folder) = near.chain(below).find_map(|folder| Some((read(folder.join("package.json"))?, folder)))?;
+        if !has_generated_web_file(tree, package) {
+            return None;
+        }
+        let project = source::project_in(tree, &folder, manifest).ok()?;
+        let hook = read(package.folder.join(HOOK_FILE)).unwrap_or_default();
+        let is_built_by_backend = names_program(package.manifests) || names_program(&String::from_utf8_lossy(&hook));
+        Some(Self { folder, bun: bun::version(tree, &project), project, is_built_by_backend })
+    }
+
+    /// Adds the tools of `date` and the installation. It also adds the script `build`, unless the backend or a command starts the project.
+    pub(super) fn apply(&self, plan: &mut Plan, date: Option<i64>, toolchains: ToolchainUse) {
+        let Self { folder, project, bun, is_built_by_backend } = self;
+        let (manager, install) = match toolchains {
+            ToolchainUse::Exact => installer::of_project(project, bun.as_deref(), date),
+            ToolchainUse::Machine => (None, installer::by_npm(project)),
+        };
+        let directory = Directory::of(folder);
+        let reason = "the published file has scripts or style sheets that the source lacks, so this Node.js project is installed";
+        plan.assists.push(assist("javascript", &String::from(directory.clone()), reason));
+        let recipe = &mut plan.recipe;
+        if !is_built_by_backend && recipe.build.iter().all(|command| !names_program(&command.run)) {
+            let program = manager.as_ref().map_or(ToolName::Npm, |(name, _)| *name);
+            let command = Command { run: format!("{program} run build"), directory, optional: true, ..Command::default() };
+            recipe.build.extend(project.manifest["scripts"]["build"].is_string().then_some(command));
+        }
+        recipe.tools.extend(era::of_day(date).versions().into_iter().chain(manager));
+        recipe.install.push(install);
+    }
+}
+
+fn names_program(text: &str) -> bool {
+    text.split(|letter: char| !letter.is_ascii_alphanumeric()).any(|word| PROGRAMS.contains(&word))
+}
+
+fn has_generated_web_file(tree: &Path, package: &Package<'_>) -> bool {
+    let inner = tree::levels(&tree.join(package.folder), &[".git", "node_modules"]).take(2).flatten().take(PARENTS_MAX).collect::<Vec<_>>();
+    let is_committed =
+        |name: &str| inner.iter().any(|inner| matches!(tree::open(tree, &package.folder.join(inner).join(name)), Ok(Some(_))));
+    let names = published_names(package.file).unwrap_or_default();
+    names.iter().filter(|name| WEB_EXTENSIONS.contains(&extension(name))).take(NAMES_MAX).any(|name| !is_committed(name))
+}
+
+/// Lists a wheel, or a source distribution without its top directory. Returns `None` if the file cannot be read.
+fn published_names(file: &Path) -> Option<Vec<String>> {
+    match zip::ZipArchive::new(File::open(file).ok()?) {
+        Ok(wheel) => Some(wheel.file_names().flatten().map(String::from).collect()),
+        Err(_) => Some(read_members(MultiGzDecoder::new(File::open(file).ok()?)).ok()?.members.into_keys().collect()),
+    }
+}
