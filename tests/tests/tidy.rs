@@ -38,6 +38,7 @@ const ENGINE_LAYERS: &[&[&str]] = &[
     &["fetch"],
     &["ecosystem"],
     &["executor"],
+    &["node_project"],
     &["ecosystems"],
     &["pipeline"],
     &["earlier_paths"],

@@ -30,6 +30,7 @@ pub mod finding;
 pub mod intermediates;
 #[cfg_attr(doc, doc(hidden))]
 pub mod line_endings;
+mod node_project;
 pub mod pipeline;
 #[cfg_attr(doc, doc(hidden))]
 pub mod proxy;

@@ -9,9 +9,8 @@ use quorate_inspect::registry::npm::release::read_members;
 use quorate_rules::contents::file_kinds::extension;
 
 use crate::ecosystem::{ToolchainUse, assist};
-use crate::ecosystems::npm::plan::{era, installer};
-use crate::ecosystems::npm::source::{self, MANIFEST_BYTES_MAX, Project, bun};
 use crate::executor::subject::Plan;
+use crate::node_project::{self, MANIFEST_BYTES_MAX, Project, bun, era, installer};
 use crate::recipe::{Command, Directory, ToolName};
 
 /// The programs that start the scripts of a Node.js project.
@@ -50,12 +49,12 @@ impl JavaScript {
     pub(super) fn find(tree: &Path, package: &Package<'_>) -> Option<Self> {
         let read = |path: PathBuf| tree::read(tree, path, MANIFEST_BYTES_MAX).ok().flatten();
         let near = package.named.into_iter().chain(package.folder.ancestors()).map(Path::to_owned);
-        let below = std::iter::once_with(|| source::folders(tree)).flatten().filter(|folder| folder.starts_with(package.folder));
+        let below = std::iter::once_with(|| node_project::folders(tree)).flatten().filter(|folder| folder.starts_with(package.folder));
         let (manifest, folder) = near.chain(below).find_map(|folder| Some((read(folder.join("package.json"))?, folder)))?;
         if !has_generated_web_file(tree, package) {
             return None;
         }
-        let project = source::project_in(tree, &folder, manifest).ok()?;
+        let project = node_project::project_in(tree, &folder, manifest).ok()?;
         let hook = read(package.folder.join(HOOK_FILE)).unwrap_or_default();
         let is_built_by_backend = names_program(package.manifests) || names_program(&String::from_utf8_lossy(&hook));
         Some(Self { folder, bun: bun::version(tree, &project), project, is_built_by_backend })

@@ -10,8 +10,8 @@ use quorate_proto::result::Phase;
 use super::outputs::modules_directory;
 use crate::build_dir::{BuildError, Failure};
 use crate::ecosystems::npm::plan::bundling::BundleScripts;
-use crate::ecosystems::npm::source::{self, MANIFEST_BYTES_MAX, Project};
 use crate::executor::toolchains::node::loose;
+use crate::node_project::{self, MANIFEST_BYTES_MAX, Project};
 use crate::proxy::describe;
 use crate::workflow::{self, Job, Tool};
 
@@ -39,17 +39,17 @@ pub(super) fn find(root: &Path, directory: &str, generated: &BTreeSet<String>) -
     let commands: Vec<String> = checking.iter().flat_map(|job| job.commands()).map(|command| command.words.join(" ")).collect();
     let bundled: Vec<&str> = generated.iter().map(String::as_str).filter(|path| modules_directory(path).is_none()).collect();
     let nearest = bundled.first().map(Path::new).or_else(|| modules_directory(generated.first()?)).unwrap_or(Path::new(""));
-    let folders = nearest.ancestors().skip(1).map(Path::to_owned).chain(source::folders(root));
+    let folders = nearest.ancestors().skip(1).map(Path::to_owned).chain(node_project::folders(root));
     let manifests = folders.filter_map(|folder| Some((tree::read(root, folder.join("package.json"), MANIFEST_BYTES_MAX).ok()??, folder)));
     for (manifest, folder) in manifests.take(MANIFESTS_MAX) {
-        let project = source::project_in(root, &folder, manifest).map_err(|error| Failure::found(Phase::Plan, describe(&error)))?;
+        let project = node_project::project_in(root, &folder, manifest).map_err(|error| Failure::found(Phase::Plan, describe(&error)))?;
         let outputs: Vec<&str> = bundled.iter().filter_map(|path| Path::new(path).strip_prefix(&folder).ok()?.to_str()).collect();
         let scripts = BundleScripts::of(&project.manifest, &commands, if outputs.is_empty() { &bundled } else { &outputs });
         if bundled.is_empty() || !scripts.first.is_empty() {
             // Other workflows may set up any version of node, for example to test the action with it.
             let of_workflow = || checking.iter().find_map(|job| major_of(job.tools.get(&Tool::Node)?));
             let node = node_in_files(root, &folder).or_else(of_workflow).or_else(|| node_of_runner(root, directory));
-            return Ok(BundleProject { folder, bun: source::bun::version(root, &project), project, scripts, node });
+            return Ok(BundleProject { folder, bun: node_project::bun::version(root, &project), project, scripts, node });
         }
     }
     Err(Failure::found(Phase::Plan, "no package.json of the commit has a script that builds the action's generated files").into())

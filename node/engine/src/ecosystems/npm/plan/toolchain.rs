@@ -12,8 +12,8 @@ use super::packer::{self, Packer};
 use super::{Evidence, scripts};
 use crate::build_dir::Failure;
 use crate::ecosystem::{ToolchainUse, assist};
-use crate::ecosystems::npm::source::bun;
 use crate::executor::toolchains::node::loose;
+use crate::node_project::bun;
 use crate::recipe::{Directory, Install, ToolName, ToolVersions};
 use crate::workflow::Tool;
 

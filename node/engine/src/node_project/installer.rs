@@ -6,8 +6,8 @@ use quorate_proto::result::Assist;
 use semver::Version;
 
 use super::era::newest_of;
+use super::{Project, bun, declared_in};
 use crate::ecosystem::assist;
-use crate::ecosystems::npm::source::{Project, bun, declared_in};
 use crate::executor::npm_lock::LockKind;
 use crate::executor::toolchains::node::{loose, version_text};
 use crate::recipe::{Directory, Install, NodeInstall, ToolName, Versions};
@@ -82,7 +82,7 @@ pub fn guess(project: &Project, manager: &Manager) -> Option<Assist> {
 }
 
 /// The version of pnpm: from a manifest, else from the release workflow, else the one of the time that reads the lock file.
-pub(super) fn pnpm(project: &Project, date: Option<i64>) -> Version {
+pub(crate) fn pnpm(project: &Project, date: Option<i64>) -> Version {
     let hinted = || loose(project.publication.as_ref()?.tool(Tool::Pnpm)?);
     declared(project, "pnpm").or_else(hinted).unwrap_or_else(|| {
         let of_day = PNPM_MAJORS.iter().rev().find(|(since, _)| date.is_none_or(|date| *since <= date)).unwrap_or(&PNPM_MAJORS[0]).1;
