@@ -22,8 +22,8 @@ def build_wheel(out, *_):
     return name
 ";
 
-/// Makes three releases whose `app.js` is `built`. The last one also has the payload.
-fn project(requires: &str, hook: &str, files: &[(&str, &str)], built: &str) -> Project {
+/// Makes three releases whose `app.js` ends with `output`. The last one also has the payload.
+fn project(requires: &str, hook: &str, files: &[(&str, &str)], output: &str) -> Project {
     let mut project = Project::new();
     let folder = project.bench.folder.path().join("example");
     for (version, days) in [("1.0", 200), ("1.1", 100), ("1.2", 1)] {
@@ -35,7 +35,7 @@ fn project(requires: &str, hook: &str, files: &[(&str, &str)], built: &str) -> P
         all.push(("payload.bin", wheel("example", version, &[(GENERATED, "empty")])));
         committed(&folder, &all, days + 1);
         git(&folder, &["tag", &format!("v{version}")]);
-        let generated = format!("{source}{built}{}", if version == "1.2" { PAYLOAD } else { "" });
+        let generated = format!("{source}{output}{}", if version == "1.2" { PAYLOAD } else { "" });
         project.upload(version, PURE, wheel("example", version, &[(GENERATED, &generated)]), days);
     }
     project
