@@ -173,12 +173,11 @@ async fn a_workspace_is_installed_built_and_packed_by_its_own_manager() {
         bench.config.registries = [("npm".to_owned(), registry_and_beyond(listed, beyond.clone()).await)].into();
         let finding = (Release { bench, listed: Vec::new() }).rebuild().await.unwrap();
         assert!(matches!(finding.outcome, Outcome::Identical { .. } | Outcome::Equivalent { .. }), "{version} {:?}", finding.outcome);
-        let named = ["packer", "build-script", "sibling-scripts", "left-out-requirements"];
+        let named = ["build-script", "sibling-scripts", "packer", "left-out-requirements"];
         assert_eq!(assists(&finding), named[..if name == "pnpm" { 4 } else { 3 }], "{version}");
         assert!(finding.toolchain.iter().any(|tool| tool.name == name && tool.version == version && tool.digest.is_some()));
-        // Only pnpm installs a part of a workspace.
-        let expected = ["pkg:npm/ms@2.1.3", "pkg:npm/vary@1.1.2"];
-        assert_eq!(fetched(&finding), expected[..if name == "pnpm" { 1 } else { 2 }], "{version}");
+        // The first attempt installs the whole workspace, as the publisher did.
+        assert_eq!(fetched(&finding), ["pkg:npm/ms@2.1.3", "pkg:npm/vary@1.1.2"], "{version}");
         assert_eq!(finding.violations, [""; 0]);
     }
 }
