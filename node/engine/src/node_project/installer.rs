@@ -119,27 +119,32 @@ pub(crate) fn step(manager: Option<&Manager>, install: NodeInstall) -> Install {
     }
 }
 
-/// Returns the installation of a whole project by its own package manager, and that tool unless it is npm.
-pub(crate) fn of_project(project: &Project, bun: Option<&str>, date: Option<i64>) -> (Option<(ToolName, String)>, Install) {
+/// Returns the installation of a whole project by its own package manager, and that tool unless it is npm. npm installs by `of_npm`.
+pub(crate) fn of_project(
+    project: &Project,
+    bun: Option<&str>,
+    date: Option<i64>,
+    of_npm: Versions,
+) -> (Option<(ToolName, String)>, Install) {
     let locked = whole(project, if project.lock.is_some() { Versions::Lock } else { Versions::Date });
     match (bun.filter(|_| bun::is_installer(project)), own(project, date)) {
         (Some(version), _) => (Some((ToolName::Bun, version.to_owned())), Install::Bun(locked)),
         (None, Some(manager)) => (Some(manager.tool()), step(Some(&manager), locked)),
-        (None, None) => (None, by_npm(project)),
+        (None, None) => (None, Install::Npm(whole(project, of_npm))),
     }
 }
 
-/// Returns the installation of a whole project by npm, with the versions of any lock file.
-pub(crate) fn by_npm(project: &Project) -> Install {
-    let versions = match &project.lock {
+/// Returns what can choose the versions if npm installs the project.
+pub(crate) fn versions_for_npm(project: &Project) -> Versions {
+    match &project.lock {
         Some(lock) if lock.kind.is_npms() && project.is_locked() => Versions::Lock,
         Some(_) => Versions::ForeignLock,
         None => Versions::Date,
-    };
-    Install::Npm(whole(project, versions))
+    }
 }
 
-fn whole(project: &Project, versions: Versions) -> NodeInstall {
+/// Returns the settings that install all packages of a project.
+pub(crate) fn whole(project: &Project, versions: Versions) -> NodeInstall {
     let further_lock = project.further_lock.as_deref().map(Directory::of);
     NodeInstall { directory: Directory::of(&project.root), versions: Some(versions), further_lock, ..NodeInstall::default() }
 }

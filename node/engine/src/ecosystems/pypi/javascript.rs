@@ -11,7 +11,7 @@ use quorate_rules::contents::file_kinds::extension;
 use crate::ecosystem::{ToolchainUse, assist};
 use crate::executor::subject::Plan;
 use crate::node_project::{self, MANIFEST_BYTES_MAX, Project, bun, era, installer};
-use crate::recipe::{Command, Directory, ToolName};
+use crate::recipe::{Command, Directory, Install, ToolName};
 
 /// The programs that start the scripts of a Node.js project.
 pub(super) const PROGRAMS: [&str; 7] = ["npm", "npx", "pnpm", "yarn", "jlpm", "bun", "node"];
@@ -63,9 +63,10 @@ impl JavaScript {
     /// Adds the tools of `date` and the installation. It also adds the script `build`, unless the backend or a command starts the project.
     pub(super) fn apply(&self, plan: &mut Plan, date: Option<i64>, toolchains: ToolchainUse) {
         let Self { folder, project, bun, is_built_by_backend } = self;
+        let of_npm = installer::versions_for_npm(project);
         let (manager, install) = match toolchains {
-            ToolchainUse::Exact => installer::of_project(project, bun.as_deref(), date),
-            ToolchainUse::Machine => (None, installer::by_npm(project)),
+            ToolchainUse::Exact => installer::of_project(project, bun.as_deref(), date, of_npm),
+            ToolchainUse::Machine => (None, Install::Npm(installer::whole(project, of_npm))),
         };
         let directory = Directory::of(folder);
         let reason = "the published file has scripts or style sheets that the source lacks, so this Node.js project is installed";

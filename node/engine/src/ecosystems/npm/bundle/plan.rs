@@ -11,7 +11,7 @@ use crate::ecosystem::ToolchainUse;
 use crate::ecosystems::npm::plan::{checkout_path, era, installer};
 use crate::ecosystems::npm::source::repository_name;
 use crate::executor::subject::{FileList, Plan, UploadValue};
-use crate::recipe::{Command, Directory, Git, Output, Recipe, RegistryDate};
+use crate::recipe::{Command, Directory, Git, Output, Recipe, RegistryDate, Versions};
 
 /// Plans the build that must write the files in `bundled`. Pure.
 pub(super) fn plan(
@@ -21,7 +21,8 @@ pub(super) fn plan(
     toolchains: ToolchainUse,
 ) -> Result<Plan, Failure> {
     let manager = installer::own(project, candidate.time);
-    let (other, install) = installer::of_project(project, bun.as_deref(), candidate.time);
+    // `npm ci` must refuse an incomplete lock file, because nothing else limits the versions of an action's build.
+    let (other, install) = installer::of_project(project, bun.as_deref(), candidate.time, Versions::Lock);
     if let Some((needed, _)) = other.as_ref().filter(|_| toolchains == ToolchainUse::Machine) {
         return Err(Failure::found(Phase::Plan, format!("the lock file needs {needed}, and only this machine's node and npm are allowed")));
     }

@@ -145,7 +145,7 @@ fn narrow(Source { project, files, .. }: &Source, commands: &Commands<'_>, step:
 /// Decides whether a lock file determines the versions that npm installs.
 fn versions(project: &Project, view: View, assists: &mut Vec<Assist>) -> Versions {
     let Some(lock) = &project.lock else { return Versions::Date };
-    let fits_npm = lock.kind.is_npms() && project.is_locked();
+    let fits_npm = installer::versions_for_npm(project) == Versions::Lock;
     if view == View::Unlocked || (fits_npm && !matches!(view, View::AsOfPublication | View::Ordered)) {
         return Versions::Date;
     }
