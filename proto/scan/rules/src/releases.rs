@@ -66,6 +66,11 @@ impl<F> OtherRelease<F> {
     fn precedes(&self, at: Option<Timestamp>, span: Duration) -> bool {
         self.published_at.zip(at).map_or(self.order.is_lt(), |(own, at)| own.plus(span) <= at)
     }
+
+    /// Returns whether the upload times show that this release is at least a year older than `at`.
+    fn is_old(&self, at: Option<Timestamp>) -> bool {
+        at.is_some() && self.published_at.is_some() && self.precedes(at, ESTABLISHED)
+    }
 }
 
 impl<F> ReleaseList<F> {
@@ -87,8 +92,7 @@ impl<F> ReleaseList<F> {
     /// only reserve the name and have no repository URL. So the releases of its first 14 days are included too, once they are 14 days old.
     pub fn founders(&self, at: Option<Timestamp>) -> Vec<&OtherRelease<F>> {
         let earlier = self.earlier(at);
-        let is_old = |other: &&OtherRelease<F>| at.is_some() && other.published_at.is_some() && other.precedes(at, ESTABLISHED);
-        let old: Vec<_> = earlier.iter().rev().copied().filter(is_old).take(FOUNDERS_MAX).collect();
+        let old: Vec<_> = earlier.iter().rev().copied().filter(|other| other.is_old(at)).take(FOUNDERS_MAX).collect();
         let Some((first, later)) = earlier.split_first().filter(|_| old.is_empty()) else { return old };
         let is_early = |other: &&OtherRelease<F>| other.published_at.is_some() && !first.precedes(other.published_at, SETTLED);
         let early = later.iter().copied().filter(is_early).filter(|other| other.precedes(at, SETTLED));
@@ -98,7 +102,7 @@ impl<F> ReleaseList<F> {
     /// Returns the releases that were the latest upload at some time in the year before `at`. An attacker cannot displace any of them.
     pub fn of_past_year(&self, at: Option<Timestamp>) -> Vec<&OtherRelease<F>> {
         let mut earlier = self.earlier(at);
-        let first = earlier.iter().rposition(|other| at.is_some() && other.published_at.is_some() && other.precedes(at, ESTABLISHED));
+        let first = earlier.iter().rposition(|other| other.is_old(at));
         earlier.split_off(first.unwrap_or(0))
     }
 
@@ -109,8 +113,8 @@ impl<F> ReleaseList<F> {
     pub fn anchors(&self, at: Option<Timestamp>) -> Vec<&OtherRelease<F>> {
         let mut anchors = self.founders(at);
         if anchors.iter().any(|one| one.order.is_gt()) {
-            let is_old = |other: &&OtherRelease<F>| at.is_some() && other.published_at.is_some() && other.precedes(at, ESTABLISHED);
-            let lower: Vec<_> = self.others.iter().rev().filter(|other| other.order.is_lt()).filter(is_old).take(FOUNDERS_MAX).collect();
+            let lower: Vec<_> =
+                self.others.iter().rev().filter(|other| other.order.is_lt() && other.is_old(at)).take(FOUNDERS_MAX).collect();
             if !lower.is_empty() {
                 return lower;
             }

@@ -31,6 +31,10 @@ pub(crate) struct Upload {
 /// Returns the package's versions that have a tag in the repository that `artifact` names.
 pub(super) async fn tagged_versions(context: &Context, artifact: &Artifact) -> Result<Vec<String>, InspectError> {
     let Some(address) = artifact.registry.repositories().first() else { return Ok(Vec::new()) };
+    tagged_versions_at(address, context, artifact).await
+}
+
+async fn tagged_versions_at(address: &str, context: &Context, artifact: &Artifact) -> Result<Vec<String>, InspectError> {
     let wanted = artifact.registry.wanted_without_members().await;
     let services = &context.services;
     Ok(answered(services.git.tagged_versions(address, &wanted, &services.cache).await)?.unwrap_or_default())
@@ -118,9 +122,8 @@ impl ReleaseHistory {
 
     /// Returns whether the repository of `own` lists a tag for one of the releases of the past year.
     pub(crate) async fn has_recent_tag(&self, own: &Candidate) -> Result<bool, InspectError> {
-        let (services, order) = (&self.context.services, self.artifact.release.package.version_order());
-        let wanted = self.artifact.registry.wanted_without_members().await;
-        let tagged = answered(services.git.tagged_versions(&own.source.uri, &wanted, &services.cache).await)?.unwrap_or_default();
+        let order = self.artifact.release.package.version_order();
+        let tagged = tagged_versions_at(&own.source.uri, &self.context, &self.artifact).await?;
         let is_tagged = |other: &&Listing| tagged.iter().any(|version| list_order(order, version, &other.version).is_eq());
         Ok(self.releases.of_past_year(self.at()).iter().any(is_tagged))
     }
