@@ -307,8 +307,8 @@ impl Evidence<'_> {
         let is_generated = self.could_be_generated(member, Known::Commit { rebuilt: made }) == Generated::Usually;
         // Generated code counts as unchanged if the nearest previous release has it. Other code must be in every previous release, so that
         // an attacker cannot get it accepted by uploading it twice.
-        let is_in_all = || self.alike().all(|baseline| baseline.has(member));
-        if self.alike().next().is_some_and(|nearest| nearest.has(member)) && (is_generated || is_in_all()) {
+        let is_in_all = || self.alike().all(|baseline| self.was_in(baseline, member));
+        if self.alike().next().is_some_and(|nearest| self.was_in(nearest, member)) && (is_generated || is_in_all()) {
             return Origin::Unchanged;
         }
         let was_there = self.alike().next().is_some() && self.alike().all(|baseline| baseline.has_path(member));

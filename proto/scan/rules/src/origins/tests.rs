@@ -130,6 +130,19 @@ impl Release {
 }
 
 #[test]
+fn a_version_file_with_a_tuple_is_no_new_code() {
+    let release = |version: &str, rest: &str| {
+        let text = format!("version = '{version}'\nversion_tuple = ({})\n{rest}", version.replace('.', ", "));
+        Release::wheel(version, "", &[], &[("demo/_version.py", &text)])
+    };
+    let previous = release("1.3.0", "");
+    assert_eq!(release("1.4.0", "").after(&previous), Finding::Explained);
+    for rest in [PAYLOAD, "SERVER = 'host.example'\n"] {
+        assert_eq!(release("1.4.0", rest).after(&previous), Finding::MaybeGenerated, "{rest}");
+    }
+}
+
+#[test]
 fn a_file_that_is_added_to_a_wheel_is_stray_only_if_nothing_reaches_it() {
     let scratch = ("demo/scratch.py", PAYLOAD);
     let script = ("demo/hooks/publish.sh", "true\n");

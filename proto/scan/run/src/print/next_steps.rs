@@ -118,7 +118,9 @@ fn end_of_hold(decided: &Decided<'_>, file: Option<&CheckedFile>) -> String {
     let account = file.and_then(CheckedFile::account);
     let is_downgrade = details.departure == Some(Weight::Downgraded);
     let words = match decided.result.state() {
-        _ if account.is_some_and(Account::awaits_commit) => "The hold lasts until its commit or tag appears, or until somebody accepts it.",
+        _ if account.is_some_and(Account::awaits_commit) => {
+            "The hold lasts until a branch has its tagged commit, or until somebody accepts it."
+        }
         _ if decided.facts.imported.objection().is_some() && !is_downgrade => {
             "The hold ends by itself if the publishers' next rebuilds match. Otherwise it lasts until somebody accepts it."
         }

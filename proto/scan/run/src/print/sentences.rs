@@ -109,7 +109,12 @@ fn of_kind(signals: &[&Departure], is_action: bool) -> Prose {
         return Prose::new("The tag ").listing(&subjects).then(".");
     }
     if is_action && first.kind == DepartureKind::OffBranch && first.weight == Weight::Downgraded {
-        return Prose::new("Its commit is on no branch, and changes more than build output. It may come from a fork or a moved tag.");
+        return Prose::new("Its commit is on no branch, and does more than add build output. It may come from a fork or a moved tag.");
+    }
+    // The signal names the release's first file, which must not be taken for the late one.
+    if first.kind == DepartureKind::LateFile {
+        let text = Prose::new("A file was added to the release over a day after ").listing(&subjects);
+        return text.then(". The added file has code that is not checked against a tag.");
     }
     let mut text = Prose::new(capitalised(first.kind.description()));
     let lead = if first.kind == DepartureKind::OffBranch { ", but on " } else { ": " };
