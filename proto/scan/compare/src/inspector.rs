@@ -209,7 +209,7 @@ impl Inspector {
     pub async fn upload_time(&self, package: &Purl, file: Option<&FileName>) -> Result<Option<Timestamp>, InspectError> {
         let view = match package.kind() {
             Some(PackageType::Pypi) => Box::pin(self.pypi.list(package, file)).await.map(|listed| listed.view),
-            Some(PackageType::Npm) => Box::pin(self.npm.list(package, file)).await.map(|listed| listed.view),
+            Some(PackageType::Npm) => return Box::pin(self.npm.upload_time(package)).await.map_err(InspectError::list(package)),
             Some(PackageType::Cargo) => Box::pin(self.cargo.list(package, file)).await.map(|listed| listed.view),
             Some(PackageType::Maven) => Box::pin(self.maven.list(package, file)).await.map(|listed| listed.view),
             Some(PackageType::Golang | PackageType::Deb) | None => return Err(InspectError::Unsupported(Box::new(package.clone()))),

@@ -52,6 +52,14 @@ impl NpmRegistry {
         self.packument(package, Currency::Now).await?.tags.remove("latest").ok_or_else(|| no_release(package))
     }
 
+    /// Returns when a release was uploaded, or `None` if the registry lists it without a time.
+    pub(crate) async fn upload_time(&self, package: &Purl) -> Result<Option<Timestamp>, ListError> {
+        let outline = self.client_for(package).await?.outline(&release::name_of(package)?, Currency::Now).await?;
+        let version = release::version_of(package)?.to_string();
+        outline.versions.get(&version).ok_or_else(|| no_release(package))?;
+        Ok(outline.times.get(&version).copied().map(Timestamp::whole_seconds))
+    }
+
     /// Returns a client for the registry that the package URL names, or for the default registry if it names none.
     pub async fn client_for(&self, package: &Purl) -> Result<Client, AddressError> {
         let http = self.services.http.clone();

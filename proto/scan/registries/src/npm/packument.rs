@@ -10,7 +10,7 @@ use std::marker::PhantomData;
 use quorate_proto::Timestamp;
 use semver::Version;
 use serde::de::value::MapAccessDeserializer;
-use serde::de::{IgnoredAny, MapAccess, SeqAccess, Visitor};
+use serde::de::{DeserializeOwned, IgnoredAny, MapAccess, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value;
 use url::Url;
@@ -106,13 +106,13 @@ pub struct Dist {
 
 #[derive(Default, Deserialize)]
 #[serde(default)]
-struct Document {
+struct Document<E: Default> {
     name: Value,
     #[serde(rename = "_rev")]
     revision: Value,
     #[serde(rename = "dist-tags")]
     tags: BTreeMap<String, Value>,
-    versions: BTreeMap<String, Slot<Entry>>,
+    versions: BTreeMap<String, Slot<E>>,
     time: BTreeMap<String, Value>,
 }
 
@@ -175,15 +175,24 @@ fn dist<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Dist, D::Error> {
 
 /// Reads a document from the address `url`. Skips versions that are not valid.
 pub fn parse(bytes: &[u8], url: &Url) -> Result<Packument, String> {
+    parse_as(bytes, url, |entry: Entry| entry)
+}
+
+/// Like [`parse`], but leaves the entries of all versions empty, which saves most of the work.
+pub(super) fn parse_outline(bytes: &[u8], url: &Url) -> Result<Packument, String> {
+    parse_as(bytes, url, |_: IgnoredAny| Entry::default())
+}
+
+fn parse_as<E: Default + DeserializeOwned>(bytes: &[u8], url: &Url, entry_of: fn(E) -> Entry) -> Result<Packument, String> {
     // serde would accept an array as a document whose fields are all missing.
     if bytes.trim_ascii_start().first() != Some(&b'{') {
         return Err("the package document is not a JSON object".to_owned());
     }
-    let document: Document = serde_json::from_slice(bytes).map_err(|error| format!("the package document cannot be read: {error}"))?;
+    let document: Document<E> = serde_json::from_slice(bytes).map_err(|error| format!("the package document cannot be read: {error}"))?;
     if document.versions.len() > VERSIONS_MAX {
         return Err(format!("the package document has {} versions; the limit is {VERSIONS_MAX}", document.versions.len()));
     }
-    let entry = |(text, Slot(entry)): (String, Slot<Entry>)| Some((version(&text)?.to_string(), entry?));
+    let entry = |(text, Slot(entry)): (String, Slot<E>)| Some((version(&text)?.to_string(), entry_of(entry?)));
     let time = |(text, value): (String, Value)| Some((text, value.as_str()?.parse().ok()?));
     let tag = |(tag, value): (String, Value)| Some((tag, word(&value)?.to_owned()));
     Ok(Packument {
@@ -256,6 +265,7 @@ mod tests {
             "1.1.0":{"version":7,"dist":{"tarball":9}},"1.2.0":{"dist":[{}]},"x":{},"2.0.0":[[1],{}],"2.0.1":"x","2.0.2":-1,"2.0.3":null,"2.0.4":1.5,"2.0.5":true}}"#;
         let packument = parse(text, &url()).unwrap();
         assert_eq!(packument.versions.keys().collect::<Vec<_>>(), ["1.0.0", "1.1.0", "1.2.0"]);
+        assert!(parse_outline(text, &url()).unwrap().versions.keys().eq(packument.versions.keys()));
         assert_eq!((packument.name.as_deref(), packument.tags.get("latest").map(String::as_str)), (Some("demo"), Some("1.0.0")));
         assert_eq!(packument.tarball(&packument.versions["1.0.0"]).unwrap().as_str(), "https://registry.example/demo/-/demo-1.0.0.tgz");
         assert_eq!(packument.tarball(&packument.versions["1.1.0"]), None);

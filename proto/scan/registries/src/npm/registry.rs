@@ -23,6 +23,8 @@ pub const PACKUMENT_BYTES_MAX: u64 = 96 << 20;
 /// Asks for the full document. The abbreviated one has no publication times.
 const ACCEPT: &str = "application/json";
 
+type Parser = fn(&[u8], &Url) -> Result<Packument, String>;
+
 /// One registry, and those of this machine's scopes.
 #[derive(Clone, Debug)]
 pub struct Registry {
@@ -68,10 +70,19 @@ impl Registry {
 
     /// Fetches the document of a package, and returns it as it is, too.
     pub async fn document(&self, name: &PackageName, currency: Currency) -> Result<(Bytes, Packument), RegistryError> {
+        self.read(name, currency, packument::parse).await
+    }
+
+    /// Fetches only the versions of a package with their upload times. The entries of the versions are empty.
+    pub async fn outline(&self, name: &PackageName, currency: Currency) -> Result<Packument, RegistryError> {
+        Ok(self.read(name, currency, packument::parse_outline).await?.1)
+    }
+
+    async fn read(&self, name: &PackageName, currency: Currency, parse: Parser) -> Result<(Bytes, Packument), RegistryError> {
         let url = join(self.base_of(name), &name.encoded())?;
         let body = self.http.bytes(&url, ACCEPT, currency, PACKUMENT_BYTES_MAX).await?;
         let bytes = body.bytes.clone();
-        let parsed = tokio::task::spawn_blocking(move || packument::parse(&body.bytes, &body.url)).await;
+        let parsed = tokio::task::spawn_blocking(move || parse(&body.bytes, &body.url)).await;
         let parsed = parsed.unwrap_or_else(|error| Err(error.to_string()));
         match parsed {
             Ok(packument) if packument.name.as_deref() == Some(name.as_str()) => Ok((bytes, packument)),
