@@ -13,7 +13,7 @@ use quorate_proto::PackageType;
 use quorate_proto::result::{Assist, Outcome, Phase};
 
 use super::fallback::lay_out;
-use super::recipes::{DEFINITION, committed, printed, require_recipes};
+use super::recipes::{CommittedFile, DEFINITION, printed, require_recipes};
 use super::record::Record;
 use super::route::Routed;
 use super::{Engine, Found, Job, RebuildError, now};
@@ -121,9 +121,11 @@ impl Engine {
         let supplied = match self.recipes.find(&release.package) {
             _ if recipes == Recipes::Ignored => None,
             Some(own) => Some(Arc::clone(own)),
-            None => match committed(&candidate, &release.package).await? {
-                Some((file, Err(reason))) => return Ok(FirstPlan::failed(&format!("{}: {reason}", file.path.display()))),
-                found => found.and_then(|(_, supplied)| supplied.ok()).map(Arc::new),
+            None => match CommittedFile::of(&candidate, &release.package).await? {
+                Some(CommittedFile { path, supplied: Err(reason), .. }) => {
+                    return Ok(FirstPlan::failed(&format!("{}: {reason}", path.display())));
+                }
+                found => found.and_then(|file| file.supplied.ok()),
             },
         };
         let (build_dir, source) = (self.build_dir()?, &candidate.source);

@@ -131,7 +131,9 @@ impl Engine {
             let found = if let Some(found) = first.take() {
                 found
             } else {
-                progress.step(Step::Resolve, tier.name());
+                if *tier != SourceTier::Debian || self.context.debian.is_some() {
+                    progress.step(Step::Resolve, tier.name());
+                }
                 ecosystem.candidates(*tier, release).await
             };
             record.lap("resolve");

@@ -36,11 +36,13 @@ pub(super) struct OwnRecipes {
 }
 
 /// A recipe file of a commit.
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Debug)]
 pub(super) struct CommittedFile {
     pub(super) path: PathBuf,
-    /// The ID of its git object.
-    id: String,
+    /// Whether it is in a directory above the package, and so may be meant for another package.
+    pub(super) is_inherited: bool,
+    /// The recipe, or why it is not valid.
+    pub(super) supplied: Result<Arc<Supplied>, String>,
 }
 
 impl OwnRecipes {
@@ -61,7 +63,13 @@ impl OwnRecipes {
 }
 
 impl CommittedFile {
-    /// Finds the recipe in the package's `folder`, or in the nearest directory above it that has one.
+    /// Reads the recipe that the maintainers have committed for a package.
+    pub(super) async fn of(candidate: &Candidate, package: &Purl) -> Result<Option<Self>, ResolveError> {
+        let Some((head, kind)) = candidate.head().zip(package.kind()) else { return Ok(None) };
+        Self::find(&head.repository, &head.commit, &candidate.directory.clone().unwrap_or_default(), kind).await
+    }
+
+    /// Reads the recipe in the package's `folder`, or in the nearest directory above it that has one.
     pub(super) async fn find(
         repository: &Repository,
         commit: &str,
@@ -69,31 +77,28 @@ impl CommittedFile {
         kind: PackageType,
     ) -> Result<Option<Self>, ResolveError> {
         let entries = repository.entries(commit).await?;
-        Ok(folder.ancestors().map(|folder| folder.join(WrittenRecipe::committed_path(kind))).find_map(|path| {
+        let found = folder.ancestors().map(|folder| folder.join(WrittenRecipe::committed_path(kind))).find_map(|path| {
             let entry = entries.iter().find(|entry| Path::new(&entry.path) == path)?;
-            matches!(entry.kind, EntryKind::File | EntryKind::Executable).then(|| Self { path, id: entry.id.clone() })
-        }))
+            matches!(entry.kind, EntryKind::File | EntryKind::Executable).then_some((path, &entry.id))
+        });
+        let Some((path, id)) = found else { return Ok(None) };
+        let bytes = repository.objects(&[id], 16 * WrittenRecipe::BYTES_MAX).await?.pop().flatten();
+        let bytes = bytes.ok_or_else(|| format!("a recipe may have at most {} bytes", WrittenRecipe::BYTES_MAX));
+        let recipe = bytes.and_then(|bytes| WrittenRecipe::parse(&bytes).map_err(|error| error.to_string()));
+        let said = assist(COMMITTED_RECIPE, &path.to_string_lossy(), "the maintainers have committed this recipe");
+        let supplied = recipe.map(|recipe| Arc::new(Supplied { recipe, assist: said }));
+        Ok(Some(Self { is_inherited: path != folder.join(WrittenRecipe::committed_path(kind)), path, supplied }))
+    }
+
+    /// Returns whether both files are valid and have the same recipe.
+    pub(super) fn is_same(&self, other: &Self) -> bool {
+        matches!((&self.supplied, &other.supplied), (Ok(own), Ok(other)) if own.recipe.is_same(&other.recipe))
     }
 
     /// Returns the assist of a result for which this recipe was not followed.
     pub(super) fn unused(&self, reason: &str) -> Assist {
         assist(UNUSED_RECIPE, &self.path.to_string_lossy(), reason)
     }
-}
-
-/// Reads the recipe that the maintainers have committed for a package. The inner error says why it is not valid.
-pub(super) async fn committed(
-    candidate: &Candidate,
-    package: &Purl,
-) -> Result<Option<(CommittedFile, Result<Supplied, String>)>, ResolveError> {
-    let Some((head, kind)) = candidate.head().zip(package.kind()) else { return Ok(None) };
-    let folder = candidate.directory.clone().unwrap_or_default();
-    let Some(file) = CommittedFile::find(&head.repository, &head.commit, &folder, kind).await? else { return Ok(None) };
-    let bytes = head.repository.objects(&[&file.id], 16 * WrittenRecipe::BYTES_MAX).await?.pop().flatten();
-    let bytes = bytes.ok_or_else(|| format!("a recipe may have at most {} bytes", WrittenRecipe::BYTES_MAX));
-    let recipe = bytes.and_then(|bytes| WrittenRecipe::parse(&bytes).map_err(|error| error.to_string()));
-    let said = assist(COMMITTED_RECIPE, &file.path.to_string_lossy(), "the maintainers have committed this recipe");
-    Ok(Some((file, recipe.map(|recipe| Supplied { recipe, assist: said }))))
 }
 
 /// Prints the recipe of a finding's closest attempt. Returns `None` if nothing was planned.

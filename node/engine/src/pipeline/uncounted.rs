@@ -36,7 +36,8 @@ pub(super) fn finding(compared: Finding, built: Finding, mut doubts: Vec<Doubt>)
     // The reason that lasts longest comes first.
     doubts.sort_by_key(|doubt| doubt.recheck_at.map(std::cmp::Reverse));
     let first = doubts.first().expect("a rebuild without doubts counts");
-    let outcome = Outcome::SourceUnavailable { summary: format!("the rebuild does not count, because {}", first.reason) };
+    let lead = if built.outcome.reproduces() { "the rebuild matches but" } else { "the rebuild" };
+    let outcome = Outcome::SourceUnavailable { summary: format!("{lead} does not count, because {}", first.reason) };
     let recheck = first.recheck_at.map(|time| assist(RECHECK_AT, &time.whole_seconds().to_string(), "the build may count from then on"));
     let reasons = doubts.iter().take(LISTED_MAX).map(|doubt| assist(UNCOUNTED_BUILD, &doubt.subject, &doubt.reason));
     let assists: Vec<Assist> = reasons.chain(recheck).chain(built.assists).collect();

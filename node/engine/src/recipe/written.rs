@@ -37,7 +37,7 @@ struct Versioned {
     version: Spanned<u32>,
 }
 
-#[derive(Clone, Debug, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 struct Keys {
     #[serde(rename = "version")]
@@ -95,6 +95,11 @@ impl WrittenRecipe {
 
     pub(crate) fn digest(&self) -> Digest {
         self.digest
+    }
+
+    /// Returns whether two recipes differ at most in their comments, layout and encoding.
+    pub(crate) fn is_same(&self, other: &Self) -> bool {
+        self.keys == other.keys
     }
 
     /// Returns whether the recipe has its own list of commands, so that nothing shows which requirements they need.

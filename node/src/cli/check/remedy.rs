@@ -151,7 +151,10 @@ fn of_other_causes(release: &Release<'_>, members: &str) -> String {
             format!("make the build give the same {members} each time: commit a lock file, and keep times and paths out of the output")
         }
         Conclusion::IncompleteSource => {
-            "pack the committed manifest, commit all that the build reads, make every submodule public, and do not use Git LFS".to_owned()
+            format!(
+                "the rebuild lacks a step or an input for {members}: let the package's build or a committed recipe make all that is packed, \
+                 pack the committed manifest, make every submodule public, and do not use Git LFS"
+            )
         }
         Conclusion::OtherPacking => format!("{BUILD_CLEAN} on Linux, and pack with the usual tool; it packs {members} in another way"),
     }

@@ -9,7 +9,7 @@ use quorate_normalize::reversed_diff;
 use quorate_proto::Digest;
 use quorate_proto::account::{Account, MemberDiff, Origins, Report};
 use quorate_proto::comparison::Level;
-use quorate_proto::result::Outcome;
+use quorate_proto::result::{Outcome, uncounted};
 use quorate_proto::track_record::Weight;
 use quorate_registries::traffic::Fetched;
 use quorate_report::text::{sentence, word};
@@ -58,7 +58,7 @@ pub(super) fn report(finding: &Finding) -> String {
         line("tools", tools.join(", "));
     }
     for assist in &finding.assists {
-        line("assist", format!("{} = {}: {}", assist.name, assist.value, assist.reason));
+        line("assist", format!("{} = {}: {}", assist.name, assist.value, assist.reason.replace('\n', "\n            ")));
     }
     for violation in &finding.violations {
         line("violation", violation.clone());
@@ -71,7 +71,8 @@ pub(super) fn report(finding: &Finding) -> String {
         line("left", format!("{} intermediate files, which only a real build has", left.as_slice().len()));
     }
     evidence_lines(finding, &mut line);
-    if let Some(path) = recipe_path(finding).filter(|_| !finding.outcome.reproduces() && !is_accused(finding)) {
+    let is_miss = !finding.outcome.reproduces() && uncounted::because(&finding.assists).is_none();
+    if let Some(path) = recipe_path(finding).filter(|_| is_miss && !is_accused(finding)) {
         let advice = if finding.assists.iter().any(|assist| assist.name == LOCAL_RECIPE) {
             "Add `--print-recipe` to see the whole recipe, with what the node has inferred."
         } else {

@@ -118,11 +118,14 @@ impl<E: PackageEcosystem> PackageRoute<'_, E> {
         // A re-release that cannot be built under its own version must not escape a rebuild that its original would have had.
         let has_recipe = self.comparison.has_recipe() || self.comparison.is_rerelease();
         match self.alike_predecessors().first() {
-            Some((_, nearest)) if self.target.deferral.is_none() && has_recipe && is_built(nearest) => {
-                Ok(self.build_control(nearest).await?.is_some_and(|control| control.is_exact))
-            }
+            Some((_, nearest)) if self.target.deferral.is_none() && has_recipe && is_built(nearest) => self.reproduces(nearest).await,
             _ => Ok(false),
         }
+    }
+
+    /// Returns whether the rebuild of a previous release matches.
+    pub(super) async fn reproduces(&self, previous_release: &PreviousRelease) -> Result<bool, RebuildError> {
+        Ok(self.build_control(previous_release).await?.is_some_and(|control| control.is_exact))
     }
 
     /// The predecessors whose file is of the same kind, each with its place among all.

@@ -2,8 +2,6 @@
 //!
 //! A recipe that earlier releases have too replaces inference. A new or changed one can only add a match, so it never causes a hold.
 
-use std::sync::Arc;
-
 use quorate_inspect::memory::PreviousRelease;
 use quorate_proto::result::{Assist, Outcome};
 
@@ -11,7 +9,7 @@ use super::PackageRoute;
 use crate::ecosystem::PackageEcosystem;
 use crate::pipeline::RebuildError;
 use crate::pipeline::fallback::{Searched, Sources, Target};
-use crate::pipeline::recipes::{self, CommittedFile};
+use crate::pipeline::recipes::CommittedFile;
 use crate::pipeline::record::Record;
 
 impl<E: PackageEcosystem> PackageRoute<'_, E> {
@@ -20,23 +18,24 @@ impl<E: PackageEcosystem> PackageRoute<'_, E> {
         let Self { engine, target, .. } = *self;
         let candidate = sources.first.iter().flatten().flatten().next().filter(|_| target.recipe.is_none()).cloned();
         let committed = match &candidate {
-            Some(candidate) => recipes::committed(candidate, &target.release.package).await?,
+            Some(candidate) => CommittedFile::of(candidate, &target.release.package).await?,
             None => None,
         };
-        let (file, supplied) = match committed {
-            None => return engine.search(target, sources, record).await,
-            Some((file, Ok(supplied))) => (file, Arc::new(supplied)),
-            Some((file, Err(reason))) => return Ok(noting(engine.search(target, sources, record).await?, file.unused(&reason))),
+        let Some(file) = committed else { return engine.search(target, sources, record).await };
+        let supplied = match &file.supplied {
+            Ok(supplied) => supplied,
+            Err(reason) => return Ok(noting(engine.search(target, sources, record).await?, file.unused(reason))),
         };
         let own = Sources { first: Some(Ok(Vec::from_iter(candidate))), fallbacks: &[] };
-        let followed = engine.search(&Target { recipe: Some(&supplied), ..*target }, own, record).await?;
+        let followed = engine.search(&Target { recipe: Some(supplied), ..*target }, own, record).await?;
+        self.recipe = Some(supplied.clone());
         if let Some(reason) = Box::pin(self.reason_to_infer(&file, &followed.finding.outcome)).await? {
             let inferred = engine.search(target, sources, record).await?;
             if inferred.finding.outcome.reproduces() || !followed.finding.outcome.reproduces() {
+                self.recipe = None;
                 return Ok(noting(inferred, file.unused(&reason)));
             }
         }
-        self.recipe = Some(supplied);
         Ok(followed)
     }
 
@@ -49,14 +48,18 @@ impl<E: PackageEcosystem> PackageRoute<'_, E> {
         }
         let previous = self.unsettled_previous().await?;
         let is_changed = self.recipe_change(&previous).await?.is_some();
-        let is_doubted = is_changed && outcome.reproduces() && Box::pin(self.problem_without_rebuild()).await.is_some();
-        Ok(if is_doubted {
-            Some(format!("{} is new or changed, so its match does not count yet", file.path.display()))
-        } else if !outcome.reproduces() && (is_changed || previous.is_empty()) {
-            Some("it is new or changed, and it makes another file than the published one".to_owned())
-        } else {
-            None
-        })
+        if outcome.reproduces() {
+            let is_doubted = is_changed && Box::pin(self.problem_without_rebuild()).await.is_some();
+            return Ok(is_doubted.then(|| format!("{} is new or changed, so its match does not count yet", file.path.display())));
+        }
+        let doubt = match previous.first().filter(|_| !is_changed) {
+            None => "it is new or changed, and it makes another file than the published one",
+            Some(nearest) if file.is_inherited && !Box::pin(self.reproduces(nearest)).await? => {
+                "it may be meant for another package, because it does not reproduce the previous release either"
+            }
+            Some(_) => return Ok(None),
+        };
+        Ok(Some(format!("{doubt}. `quorate-node rebuild --recipe` shows the differences")))
     }
 
     /// Says since when the committed recipe differs from that of one of the `previous` releases, if it does.
@@ -70,7 +73,7 @@ impl<E: PackageEcosystem> PackageRoute<'_, E> {
                 Some(repository) => CommittedFile::find(&repository, commit, &folder, kind).await?,
                 None => None,
             };
-            if earlier.as_ref() != Some(&file) {
+            if !earlier.is_some_and(|earlier| earlier.is_same(&file)) {
                 return Ok(Some(format!("its recipe has changed since {version}, in {}", file.path.display())));
             }
         }

@@ -56,6 +56,34 @@ async fn a_committed_recipe_verifies_an_honest_release_and_flags_a_tampered_one(
 }
 
 #[tokio::test]
+async fn a_recipe_with_other_comments_and_line_endings_still_flags_a_tampered_release() {
+    let commented = format!("# Our build\n{RECIPE}").replace('\n', "\r\n");
+    let tampered = newest(&package([Some(RECIPE), Some(RECIPE), Some(&commented)], PAYLOAD, 1).await).await;
+    assert_eq!(conclusion(&tampered), Conclusion::UnexplainedCode, "{tampered:?}");
+}
+
+#[tokio::test]
+async fn a_recipe_above_the_package_decides_only_if_it_reproduces_the_previous_release() {
+    let for_package = format!("{RECIPE}directory = 'part'\n");
+    let for_root = "version = 1\n[[build]]\nrun = 'true'\n";
+    let with_script = json!({ "files": ["dist"], "scripts": { "prepack": "node tools/make.js" } });
+    for (recipe, fields, is_followed) in [(for_package.as_str(), json!({ "files": ["dist"] }), true), (for_root, with_script, false)] {
+        let mut package = Package::new();
+        for (version, days) in [EARLIER[0], EARLIER[1], ("1.2.0", 1)] {
+            let manifest = manifest(version, &fields);
+            package.tag(version, &[("part/package.json", &manifest), ("part/tools/make.js", MAKE.1), (PATH, recipe)], days);
+            let out = format!("module.exports = {}{}", &version[2..3], if version == "1.2.0" { PAYLOAD } else { "" });
+            package.upload(version, &fields, &[("dist/out.js", &out)], days);
+        }
+        package.release.publish().await;
+        let tampered = newest(&package.release).await;
+        assert_eq!(conclusion(&tampered), Conclusion::UnexplainedCode, "{recipe}: {tampered:?}");
+        assert_eq!(reason(&tampered, "committed-recipe").is_some(), is_followed, "{:?}", tampered.assists);
+        assert!(package.release.bench.rebuild_package("pkg:npm/demo@1.1.0").await.unwrap().outcome.reproduces(), "{recipe}");
+    }
+}
+
+#[tokio::test]
 async fn the_match_of_a_new_recipe_ends_no_hold() {
     let young = newest(&package([None, None, Some(RECIPE)], "", 1).await).await;
     let because = uncounted::because(&young.assists).unwrap();
