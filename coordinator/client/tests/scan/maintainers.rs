@@ -2,7 +2,7 @@
 
 use quorate_proto::Digest;
 use quorate_tests::project::{Lock, Pin, Reply, World};
-use quorate_tests::releases::{committed, git, wheel_of};
+use quorate_tests::releases::{committed, git, packed, wheel_files};
 use serde_json::{Value, json};
 
 use crate::{first_package, scan};
@@ -189,6 +189,14 @@ fn a_late_wheel_with_unchecked_code_is_a_strong_signal_whatever_its_tag() {
 }
 
 #[test]
+fn a_late_wheel_with_a_generated_version_file_is_only_a_weak_signal() {
+    let world = World::new(Lock::Uv);
+    world.tag("bravo", "1.0.0", CODE, 300);
+    pin_late_wheel(&world, [CODE, CODE]);
+    assert_eq!(result(&world), "hold first-release irregular-upload");
+}
+
+#[test]
 fn an_added_wheel_cannot_take_its_code_from_another_commit_than_the_release() {
     const LATER: &str = "later()\n";
     for (first_code, expected) in [(CODE, "fail"), (LATER, "hold first-release late-file irregular-upload")] {
@@ -200,10 +208,12 @@ fn an_added_wheel_cannot_take_its_code_from_another_commit_than_the_release() {
     }
 }
 
-/// Publishes two wheels of one release with this code, and pins the second, which comes much later.
+/// Publishes two wheels of one release with this code and a version file, and pins the second, which comes much later.
 fn pin_late_wheel(world: &World, [first, second]: [&str; 2]) {
     let files = [("py3-none-any", first, 300), ("py2.py3-none-any", second, 5)].map(|(tags, code, days)| {
-        let (name, bytes) = (format!("bravo-1.0.0-{tags}.whl"), wheel_of("bravo", "1.0.0", code));
+        let mut members = wheel_files("bravo", "1.0.0", code);
+        members.push(("bravo/_version.py".to_owned(), "__version__ = '1.0.0'\n".to_owned()));
+        let (name, bytes) = (format!("bravo-1.0.0-{tags}.whl"), packed(members));
         let hashes = json!({ "sha256": Digest::of(&bytes).to_hex() });
         world.server.set(&name, Reply::Bytes(bytes));
         json!({ "filename": name, "url": format!("/{name}"), "hashes": hashes, "upload-time": quorate_tests::releases::ago(days) })

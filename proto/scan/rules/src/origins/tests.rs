@@ -130,15 +130,18 @@ impl Release {
 }
 
 #[test]
-fn a_version_file_with_a_tuple_is_no_new_code() {
+fn the_constants_of_a_version_file_are_no_new_code_while_the_commit_is_missing() {
     let release = |version: &str, rest: &str| {
         let text = format!("version = '{version}'\nversion_tuple = ({})\n{rest}", version.replace('.', ", "));
         Release::wheel(version, "", &[], &[("demo/_version.py", &text)])
     };
-    let previous = release("1.3.0", "");
-    assert_eq!(release("1.4.0", "").after(&previous), Finding::Explained);
-    for rest in [PAYLOAD, "SERVER = 'host.example'\n"] {
-        assert_eq!(release("1.4.0", rest).after(&previous), Finding::MaybeGenerated, "{rest}");
+    let previous = release("1.3.0", "commit_id = 'g1075b3664'\n");
+    for (rest, is_versioned, is_explained) in
+        [("commit_id = 'g62996f2d2'\n", false, true), (PAYLOAD, false, false), ("SERVER = 'host.example'\n", true, false)]
+    {
+        let mut next = release("1.4.0", rest);
+        next.tree.is_versioned = is_versioned;
+        assert_eq!(next.after(&previous) == Finding::Explained, is_explained, "{rest}");
     }
 }
 

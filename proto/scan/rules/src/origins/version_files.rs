@@ -7,9 +7,14 @@ use crate::releases::baseline::Baseline;
 use crate::syntax::{self, VersionChange};
 
 impl Evidence<'_> {
-    /// Returns whether an earlier release had `file`, apart from the version. A version file may state that in any form, such as a tuple.
+    /// Returns whether an earlier release had `file`, apart from the version.
+    ///
+    /// Without the release's commit, nothing says which constants its version file should have, such as the commit's ID. The missing
+    /// commit then holds the release, and only other code in that file counts against it.
     pub(super) fn was_in(&self, earlier: &Baseline, file: &PackageFile) -> bool {
-        earlier.has(file) || (earlier.known(file).is_some_and(|known| known.is_version_file) && self.only_states_the_version(file, None))
+        let is_version_file =
+            || earlier.known(file).is_some_and(|known| known.is_version_file) && syntax::has_only_constants(&file.path, file.content());
+        earlier.has(file) || (!self.tree.is_versioned && is_version_file())
     }
 
     /// Returns whether a parser shows that `file` adds nothing to the source but the release's version, or the ID of its `commit`.

@@ -5,6 +5,8 @@ use quorate_rules::origins::{Evidence, FileOrigins};
 use quorate_rules::releases::baseline::Baseline;
 use quorate_rules::signals::package::{Backing, EarlierReleases, Reference};
 use quorate_rules::signals::{Observations, detect, proofs};
+use quorate_rules::upgrade::FileStatus;
+use quorate_rules::upgrade::checks::FileChecks;
 
 use super::Package;
 use crate::comparison::SourceComparison;
@@ -27,13 +29,18 @@ impl SourceComparison {
 }
 
 impl Package<'_> {
+    /// Without a tag, any commit with the version could have supplied the files, also one that the release was not made from.
+    fn is_checked_against_tag(&self) -> bool {
+        let Some(own) = self.comparison.located.candidates.first().filter(|own| own.source.reference.is_some()) else { return false };
+        let worst = || self.with_upload(|upload| FileChecks::of(upload.evidence, upload.origins, own.source.commit.as_deref()).worst());
+        !self.has_unchecked_code() || worst().status() == FileStatus::Checked
+    }
+
     /// Returns all of these signals. `previous` is the previous release's version, and `has_commit` says whether its commit was found.
     pub(super) async fn signals_beyond_previous(&self, previous: Option<&str>, has_commit: bool) -> Result<Vec<Departure>, InspectError> {
         let mut found = if self.files.is_verified { Vec::new() } else { Box::pin(self.signals_of_its_own(has_commit)).await? };
         if let Some(original) = self.comparison.history.original_file() {
-            // Without a tag, any commit with the version could have supplied the file, also one that the release was not made from.
-            let is_tagged = self.comparison.located.candidates.first().is_some_and(|own| own.source.reference.is_some());
-            found.extend(detect(Observations::LateFile { original, is_checked: is_tagged && !self.has_unchecked_code() }).departures);
+            found.extend(detect(Observations::LateFile { original, is_checked: self.is_checked_against_tag() }).departures);
         }
         if let Some(previous) = previous {
             if self.comparison.history.may_be_first {
