@@ -1,6 +1,7 @@
 //! Builds a package by the recipe that its maintainers have committed. See `docs/reference/recipes.md`.
 //!
-//! A recipe that earlier releases have too replaces inference. A new or changed one can only add a match, so it never causes a hold.
+//! If it misses, an inferred recipe may still match. Its differences are judged only if earlier releases have it too, so that a new or
+//! changed one never causes a hold.
 
 use quorate_inspect::memory::PreviousRelease;
 use quorate_proto::result::{Assist, Outcome};
@@ -13,7 +14,7 @@ use crate::pipeline::recipes::CommittedFile;
 use crate::pipeline::record::Record;
 
 impl<E: PackageEcosystem> PackageRoute<'_, E> {
-    /// Searches with the committed recipe if there is one, and with inferred recipes if its result does not stand.
+    /// Searches with the committed recipe if there is one, and with inferred recipes unless its match counts.
     pub(super) async fn search(&mut self, sources: Sources<'_>, record: &mut Record) -> Result<Searched<E::Attempt>, RebuildError> {
         let Self { engine, target, .. } = *self;
         let candidate = sources.first.iter().flatten().flatten().next().filter(|_| target.recipe.is_none()).cloned();
@@ -29,18 +30,21 @@ impl<E: PackageEcosystem> PackageRoute<'_, E> {
         let own = Sources { first: Some(Ok(Vec::from_iter(candidate))), fallbacks: &[] };
         let followed = engine.search(&Target { recipe: Some(supplied), ..*target }, own, record).await?;
         self.recipe = Some(supplied.clone());
-        if let Some(reason) = Box::pin(self.reason_to_infer(&file, &followed.finding.outcome)).await? {
-            let inferred = engine.search(target, sources, record).await?;
-            if inferred.finding.outcome.reproduces() || !followed.finding.outcome.reproduces() {
-                self.recipe = None;
-                return Ok(noting(inferred, file.unused(&reason)));
-            }
+        let is_match = followed.finding.outcome.reproduces();
+        let doubt = Box::pin(self.doubt_about_recipe(&file, &followed.finding.outcome)).await?;
+        if is_match && doubt.is_none() {
+            return Ok(followed);
         }
-        Ok(followed)
+        let inferred = engine.search(target, sources, record).await?;
+        if !inferred.finding.outcome.reproduces() && (is_match || doubt.is_none()) {
+            return Ok(followed);
+        }
+        self.recipe = None;
+        Ok(noting(inferred, file.unused(doubt.as_deref().unwrap_or("it makes another file than the published one"))))
     }
 
-    /// Says why the outcome of a committed recipe does not end the search, if it does not.
-    async fn reason_to_infer(&self, file: &CommittedFile, outcome: &Outcome) -> Result<Option<String>, RebuildError> {
+    /// Says why the outcome of a committed recipe cannot be relied on, if it cannot.
+    async fn doubt_about_recipe(&self, file: &CommittedFile, outcome: &Outcome) -> Result<Option<String>, RebuildError> {
         if let Outcome::BuildFailed { summary, .. } | Outcome::SandboxViolation { summary, .. } | Outcome::SourceUnavailable { summary } =
             outcome
         {
@@ -50,10 +54,10 @@ impl<E: PackageEcosystem> PackageRoute<'_, E> {
         let is_changed = self.recipe_change(&previous).await?.is_some();
         if outcome.reproduces() {
             let is_doubted = is_changed && Box::pin(self.problem_without_rebuild()).await.is_some();
-            return Ok(is_doubted.then(|| format!("{} is new or changed, so its match does not count yet", file.path.display())));
+            return Ok(is_doubted.then(|| "it is new or changed, so only the inferred recipe's match counts so far".to_owned()));
         }
         let doubt = match previous.first().filter(|_| !is_changed) {
-            None => "it is new or changed, and it makes another file than the published one",
+            None => "it is new or changed for this package, and it makes another file than the published one",
             Some(nearest) if file.is_inherited && !Box::pin(self.reproduces(nearest)).await? => {
                 "it may be meant for another package, because it does not reproduce the previous release either"
             }

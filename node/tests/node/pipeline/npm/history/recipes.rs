@@ -84,6 +84,20 @@ async fn a_recipe_above_the_package_decides_only_if_it_reproduces_the_previous_r
 }
 
 #[tokio::test]
+async fn an_outdated_recipe_does_not_flag_a_release_that_an_inferred_one_reproduces() {
+    let mut package = Package::new();
+    let with_script = json!({ "files": ["dist"], "scripts": { "prepack": "node tools/make.js && echo '; more()' >>dist/out.js" } });
+    for (version, days) in [EARLIER[0], EARLIER[1], ("1.2.0", 1)] {
+        let (fields, added) = if days == 1 { (with_script.clone(), "; more()\n") } else { (json!({ "files": ["dist"] }), "") };
+        package.tag(version, &[("package.json", &manifest(version, &fields)), MAKE, (PATH, RECIPE)], days);
+        package.upload(version, &fields, &[("dist/out.js", &format!("module.exports = {}{added}", &version[2..3]))], days);
+    }
+    package.release.publish().await;
+    let honest = newest(&package.release).await;
+    assert!(honest.outcome.reproduces() && reason(&honest, "unused-recipe").is_some(), "{honest:?}");
+}
+
+#[tokio::test]
 async fn the_match_of_a_new_recipe_ends_no_hold() {
     let young = newest(&package([None, None, Some(RECIPE)], "", 1).await).await;
     let because = uncounted::because(&young.assists).unwrap();
