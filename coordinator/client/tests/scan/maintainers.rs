@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 use crate::{first_package, scan};
 
 const CODE: &str = "reviewed();\n";
+const VERSION_FILE: &str = "__version__ = '1.0.0'\n";
 
 /// Returns a project that has committed `bravo` 1.1.0, whose releases have a generated file if `is_built`.
 fn with_history(lock: Lock, is_built: bool) -> World {
@@ -184,16 +185,19 @@ fn the_report_offers_no_bulk_acceptance_while_a_young_release_has_a_strong_signa
 fn a_late_wheel_with_unchecked_code_is_a_strong_signal_whatever_its_tag() {
     let world = World::new(Lock::Uv);
     world.tag("bravo", "1.0.0", CODE, 300);
-    pin_late_wheel(&world, ["generated(1)\n", "generated(2)\n"]);
+    pin_late_wheel(&world, ["generated(1)\n", "generated(2)\n"], VERSION_FILE);
     assert!(result(&world).contains(" late-file"), "{}", result(&world));
 }
 
 #[test]
-fn a_late_wheel_with_a_generated_version_file_is_only_a_weak_signal() {
-    let world = World::new(Lock::Uv);
-    world.tag("bravo", "1.0.0", CODE, 300);
-    pin_late_wheel(&world, [CODE, CODE]);
-    assert_eq!(result(&world), "hold first-release irregular-upload");
+fn a_late_wheel_is_only_a_weak_signal_if_its_generated_file_states_the_version() {
+    for (version_file, is_strong) in [(VERSION_FILE, false), ("", true)] {
+        let world = World::new(Lock::Uv);
+        world.tag("bravo", "1.0.0", CODE, 300);
+        pin_late_wheel(&world, [CODE, CODE], version_file);
+        let result = result(&world);
+        assert_eq!((result.contains("late-file"), result.contains("irregular-upload")), (is_strong, !is_strong), "{result}");
+    }
 }
 
 #[test]
@@ -203,16 +207,16 @@ fn an_added_wheel_cannot_take_its_code_from_another_commit_than_the_release() {
         let world = World::new(Lock::Uv);
         world.tag("bravo", "1.0.0", CODE, 302);
         committed(&world.path("forge/bravo"), &[("bravo/__init__.py", LATER)], 301);
-        pin_late_wheel(&world, [first_code, LATER]);
+        pin_late_wheel(&world, [first_code, LATER], VERSION_FILE);
         assert_eq!(result(&world), expected);
     }
 }
 
 /// Publishes two wheels of one release with this code and a version file, and pins the second, which comes much later.
-fn pin_late_wheel(world: &World, [first, second]: [&str; 2]) {
+fn pin_late_wheel(world: &World, [first, second]: [&str; 2], version_file: &str) {
     let files = [("py3-none-any", first, 300), ("py2.py3-none-any", second, 5)].map(|(tags, code, days)| {
         let mut members = wheel_files("bravo", "1.0.0", code);
-        members.push(("bravo/_version.py".to_owned(), "__version__ = '1.0.0'\n".to_owned()));
+        members.push(("bravo/_version.py".to_owned(), version_file.to_owned()));
         let (name, bytes) = (format!("bravo-1.0.0-{tags}.whl"), packed(members));
         let hashes = json!({ "sha256": Digest::of(&bytes).to_hex() });
         world.server.set(&name, Reply::Bytes(bytes));

@@ -33,7 +33,7 @@ impl Package<'_> {
     fn is_checked_against_tag(&self) -> bool {
         let Some(own) = self.comparison.located.candidates.first().filter(|own| own.source.reference.is_some()) else { return false };
         let worst = || self.with_upload(|upload| FileChecks::of(upload.evidence, upload.origins, own.source.commit.as_deref()).worst());
-        !self.has_unchecked_code() || worst().status() == FileStatus::Checked
+        self.backing == Backing::Rebuild || worst().status() == FileStatus::Checked
     }
 
     /// Returns all of these signals. `previous` is the previous release's version, and `has_commit` says whether its commit was found.
