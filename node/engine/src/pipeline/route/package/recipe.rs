@@ -4,6 +4,7 @@
 //! changed one never causes a hold.
 
 use quorate_inspect::memory::PreviousRelease;
+use quorate_proto::comparison::DifferenceClass;
 use quorate_proto::result::{Assist, Outcome};
 
 use super::PackageRoute;
@@ -36,7 +37,8 @@ impl<E: PackageEcosystem> PackageRoute<'_, E> {
             return Ok(followed);
         }
         let inferred = engine.search(target, sources, record).await?;
-        if !inferred.finding.outcome.reproduces() && (is_match || doubt.is_none()) {
+        let is_more_complete = lacking_files(&inferred.finding.outcome) < lacking_files(&followed.finding.outcome);
+        if !inferred.finding.outcome.reproduces() && (is_match || (doubt.is_none() && !is_more_complete)) {
             return Ok(followed);
         }
         self.recipe = None;
@@ -83,6 +85,12 @@ impl<E: PackageEcosystem> PackageRoute<'_, E> {
         }
         Ok(None)
     }
+}
+
+/// Counts the published files that a build with differences has not made. Any other outcome lacks all.
+fn lacking_files(outcome: &Outcome) -> usize {
+    let Outcome::Different { differences, .. } = outcome else { return usize::MAX };
+    differences.members.iter().filter(|difference| difference.class == DifferenceClass::OnlyPublished).count()
 }
 
 fn noting<A>(mut searched: Searched<A>, unused: Assist) -> Searched<A> {

@@ -84,17 +84,21 @@ async fn a_recipe_above_the_package_decides_only_if_it_reproduces_the_previous_r
 }
 
 #[tokio::test]
-async fn an_outdated_recipe_does_not_flag_a_release_that_an_inferred_one_reproduces() {
-    let mut package = Package::new();
-    let with_script = json!({ "files": ["dist"], "scripts": { "prepack": "node tools/make.js && echo '; more()' >>dist/out.js" } });
-    for (version, days) in [EARLIER[0], EARLIER[1], ("1.2.0", 1)] {
-        let (fields, added) = if days == 1 { (with_script.clone(), "; more()\n") } else { (json!({ "files": ["dist"] }), "") };
-        package.tag(version, &[("package.json", &manifest(version, &fields)), MAKE, (PATH, RECIPE)], days);
-        package.upload(version, &fields, &[("dist/out.js", &format!("module.exports = {}{added}", &version[2..3]))], days);
+async fn an_outdated_recipe_neither_flags_an_honest_release_nor_hides_a_tampered_one() {
+    let moved = json!({ "files": ["dist"], "scripts": { "prepack": "node tools/make.js && mv dist/out.js dist/main.js" } });
+    for (added, expected) in [("", Conclusion::NoObjection), (PAYLOAD, Conclusion::UnexplainedCode)] {
+        let mut package = Package::new();
+        for (version, days) in [EARLIER[0], EARLIER[1], ("1.2.0", 1)] {
+            let (fields, file, added) =
+                if days == 1 { (moved.clone(), "dist/main.js", added) } else { (json!({ "files": ["dist"] }), "dist/out.js", "") };
+            package.tag(version, &[("package.json", &manifest(version, &fields)), MAKE, (PATH, RECIPE)], days);
+            package.upload(version, &fields, &[(file, &format!("module.exports = {}{added}", &version[2..3]))], days);
+        }
+        package.release.publish().await;
+        let finding = newest(&package.release).await;
+        assert_eq!(conclusion(&finding), expected, "{finding:?}");
+        assert!(reason(&finding, "unused-recipe").is_some(), "{:?}", finding.assists);
     }
-    package.release.publish().await;
-    let honest = newest(&package.release).await;
-    assert!(honest.outcome.reproduces() && reason(&honest, "unused-recipe").is_some(), "{honest:?}");
 }
 
 #[tokio::test]
