@@ -56,7 +56,7 @@ pub(crate) fn start(config: &Config, store: &Arc<Store>) -> anyhow::Result<JoinS
 
 /// Updates the access list. `last_problem` keeps a lasting failure from filling the process log.
 fn update(access: &Access, last_problem: &mut String) {
-    let problem = access.update().err().map(|error| format!("{error:#}")).unwrap_or_default();
+    let problem = access.update().err().map_or_default(|error| format!("{error:#}"));
     if !problem.is_empty() && problem != *last_problem {
         tracing::error!(problem, "the access list cannot be updated, so a restore could bring back alert destinations and invitations");
     }

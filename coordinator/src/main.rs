@@ -88,7 +88,7 @@ enum Command {
 
 fn main() -> ExitCode {
     // Some dependency graphs compile in two providers. Then rustls has no default, and panics at the first connection.
-    let _ = rustls::crypto::ring::default_provider().install_default();
+    let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
     if let Some(code) = quorate_manual::intercept(Arguments::command) {
         return code;
     }

@@ -207,8 +207,8 @@ impl Tallier {
             let checks = store.checks(&slots, size)?;
             let results = statements.iter().map(|(_, statement)| statement.as_ref());
             let declared = |name| store.declared(name, results.clone(), &commitments, &checks, size);
-            let declarations = name.as_ref().map(declared).unwrap_or_default();
-            let outside = name.as_ref().map(|name| store.outside_about(name, results.clone(), size)).unwrap_or_default();
+            let declarations = name.as_ref().map_or_default(declared);
+            let outside = name.as_ref().map_or_default(|name| store.outside_about(name, results.clone(), size));
             let time = clock::not_before_evidence(now, results.clone().map(VerifiedStatement::signed_at));
             let ends = declarations.iter().filter_map(|declared| declared.declaration().until()).filter(|end| *end >= time);
             tallied.ends.extend(ends.map(|end| (*slot, end)));
@@ -217,7 +217,7 @@ impl Tallier {
                 commitments: &commitments,
                 confirmations: &Confirmation::among(checks.iter().map(Arc::as_ref), results),
                 equivocations: &equivocations,
-                drills: &name.as_ref().map(|name| drills.shown(name, size, &with_leaves(&statements))).unwrap_or_default(),
+                drills: &name.as_ref().map_or_default(|name| drills.shown(name, size, &with_leaves(&statements))),
                 declarations: &declarations,
                 outside: &outside,
                 time,

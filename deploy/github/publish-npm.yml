@@ -24,7 +24,7 @@ jobs:
           submodules: recursive
       - uses: actions/setup-node@249970729cb0ef3589644e2896645e5dc5ba9c38 # v6.5.0
         with:
-          node-version: "24"
+          node-version: "26"
           package-manager-cache: false
       - name: Build
         working-directory: ${{ env.FOLDER }}
@@ -55,7 +55,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@249970729cb0ef3589644e2896645e5dc5ba9c38 # v6.5.0
         with:
-          node-version: "24"
+          node-version: "26"
           package-manager-cache: false
       - uses: OWNER/quorate/deploy/github/setup@COMMIT
       - uses: actions/download-artifact@634f93cb2916e3fdff6788551b99b062d0335ce0 # v5.0.0
@@ -89,7 +89,7 @@ jobs:
           path: ${{ runner.temp }}/release
       - uses: actions/setup-node@249970729cb0ef3589644e2896645e5dc5ba9c38 # v6.5.0
         with:
-          node-version: "24"
+          node-version: "26"
           package-manager-cache: false
       - name: Publish
         run: |

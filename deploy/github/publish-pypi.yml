@@ -23,7 +23,7 @@ jobs:
           submodules: recursive
       - uses: actions/setup-python@ece7cb06caefa5fff74198d8649806c4678c61a1 # v6.3.0
         with:
-          python-version: "3.13"
+          python-version: "3.15"
       - name: Build
         working-directory: ${{ env.FOLDER }}
         run: |
@@ -75,7 +75,7 @@ jobs:
           path: ${{ runner.temp }}/release
       - uses: actions/setup-python@ece7cb06caefa5fff74198d8649806c4678c61a1 # v6.3.0
         with:
-          python-version: "3.13"
+          python-version: "3.15"
       - name: Publish
         run: |
           python -m pip install 'twine>=6.1'

@@ -118,7 +118,7 @@ pub(crate) enum Format {
 
 /// Parses the command line and runs the command. Prints an error once, with its causes, on stderr.
 pub(crate) fn main() -> ExitCode {
-    let _ = rustls::crypto::ring::default_provider().install_default();
+    let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
     if let Some(code) = quorate_manual::intercept(Cli::command) {
         return code;
     }

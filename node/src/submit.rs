@@ -223,7 +223,7 @@ impl Refused {
 fn named_by(item: &FeedItem) -> Vec<Digest> {
     let envelope = Envelope::parse(&item.envelope, RESULT_ENVELOPE_BYTES_MAX).ok();
     let entry = envelope.and_then(|envelope| EntryStatement::parse(envelope.payload()).ok());
-    entry.map(|entry| entry.evidence()).unwrap_or_default()
+    entry.map_or_default(|entry| entry.evidence())
 }
 
 #[cfg(test)]

@@ -337,7 +337,7 @@ impl Account {
     pub fn headline_if_uncounted(&self, version: &str, assists: &[Assist]) -> Option<String> {
         let is_stand_in = matches!(self.plain_conclusion(), Conclusion::NotRebuilt | Conclusion::TooDifferent);
         let reason = uncounted::because(assists).filter(|_| is_stand_in)?;
-        let clauses = self.track_record.as_ref().map(TrackRecord::clauses).unwrap_or_default();
+        let clauses = self.track_record.as_ref().map_or_default(TrackRecord::clauses);
         let standing = self.with_clauses(format!("{version} is not verified"), "and", &clauses);
         Some(format!("{standing}. Its rebuild does not count, because {reason}"))
     }

@@ -122,7 +122,7 @@ impl Claims {
         let opens = reveals.and_then(|reveals| self.committed.remove(&(result.feed.node, reveals.sequence)));
         match claim {
             Some(own) if own.checked.node == self.own.0 => {
-                self.built(&own, reveals.map(|reveals| reveals.seen.clone()).unwrap_or_default());
+                self.built(&own, reveals.map_or_default(|reveals| reveals.seen.clone()));
             }
             // Results of other nodes of the same operator need no check: they are the same vote.
             Some(claim) if claim.checked.operator != self.own.1 => self.queue(Other { claim, opens }),

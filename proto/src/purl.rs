@@ -65,7 +65,7 @@ impl Purl {
     /// Builds the package URL of a package or release of any type. A `/` in the name ends its namespace.
     pub fn of(package_type: &str, name: &str, version: Option<&str>) -> Result<Self, PurlError> {
         let name: Vec<String> = name.split('/').map(|segment| Encoded(segment).to_string()).collect();
-        let version = version.map(|version| format!("@{}", Encoded(version))).unwrap_or_default();
+        let version = version.map_or_default(|version| format!("@{}", Encoded(version)));
         format!("pkg:{package_type}/{}{version}", name.join("/")).parse()
     }
 

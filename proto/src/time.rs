@@ -69,7 +69,8 @@ impl From<std::time::SystemTime> for Timestamp {
 
 impl From<Timestamp> for std::time::SystemTime {
     fn from(time: Timestamp) -> Self {
-        time.0.into()
+        // Windows has no time before 1601.
+        time.0.try_into().unwrap_or(Self::UNIX_EPOCH)
     }
 }
 

@@ -306,7 +306,7 @@ impl Person {
     pub fn line(&self) -> String {
         let commits = (self.commits > 0).then(|| format!("{} commit{}", self.commits, if self.commits == 1 { "" } else { "s" }));
         let deeds: Vec<_> = commits.into_iter().chain(self.tagged.then(|| "the tag".to_owned())).collect();
-        let latest = self.message.as_ref().map(|message| format!("; latest: {message}")).unwrap_or_default();
+        let latest = self.message.as_ref().map_or_default(|message| format!("; latest: {message}"));
         format!("{}{}: {}{latest}", self.name, if self.is_new { " (new)" } else { "" }, deeds.join(", "))
     }
 

@@ -68,7 +68,7 @@ def main():
     command = {"checkpoint": checkpoint, "tiles": tiles_of, "proof": proof}[sys.argv[1]]
     try:
         command(*sys.argv[2:])
-    except (OSError, TypeError, AttributeError):
+    except OSError, TypeError, AttributeError:
         raise
     except Exception as error:
         print(f"refused: {type(error).__name__} {error}")

@@ -106,7 +106,7 @@ class Release:
         contents = {**files, **{path: one.render() for path, one in self.manifests.items()}}
         self.members = [Member(self.top + path, content) for path, content in contents.items()]
 
-    def inject(self) -> "Release":
+    def inject(self) -> Release:
         """Adds a line that the commit lacks to the core module."""
         core = next(member for member in self.members if member.name == self.top + self.core_path)
         core.content += PAYLOADS[self.kind].replace(b'""', b'"injected"').replace(b'"w"', b'"a"')

@@ -24,7 +24,7 @@ class Manifest:
     syntax: Syntax
     entries: list[Entry]
 
-    def copy(self) -> "Manifest":
+    def copy(self) -> Manifest:
         return replace(self, entries=list(self.entries))
 
     def render(self) -> bytes:

@@ -73,7 +73,7 @@ fn uncommented(example: &str) -> String {
 fn tables(table: &Table) -> Vec<Vec<String>> {
     let mut paths = vec![Vec::new()];
     for (key, value) in table {
-        let inner = value.as_table().map(tables).unwrap_or_default();
+        let inner = value.as_table().map_or_default(tables);
         paths.extend(inner.into_iter().map(|path| [vec![key.clone()], path].concat()));
     }
     paths

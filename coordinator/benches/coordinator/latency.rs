@@ -16,8 +16,8 @@ pub(crate) async fn run(scale: Scale) {
     let mut times = Vec::new();
     for n in 0..scale.artifacts {
         let artifact = artifact("package", &format!("1.{n}"), "");
-        for node in 0..THRESHOLD - 1 {
-            let item = network.nodes[node].sign(&artifact, identical(&artifact));
+        for node in &mut network.nodes[..THRESHOLD - 1] {
+            let item = node.sign(&artifact, identical(&artifact));
             process.submit(&[item]).await;
         }
         let path = format!("/api/v1/artifacts/{}/verdict", artifact.digest);

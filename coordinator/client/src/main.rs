@@ -67,7 +67,7 @@ fn main() -> ExitCode {
 
 fn run_and_report() -> ExitCode {
     // Fails only if a provider is installed already, which is as good.
-    let _ = rustls::crypto::ring::default_provider().install_default();
+    let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
     if let Some(code) = quorate_manual::intercept(cli::program) {
         return code;
     }

@@ -110,7 +110,7 @@ async fn file(State(pypi): State<PyPi>, Path(path): Path<String>, asked: Asked) 
         return pypi.gate.page(&metadata, "application/octet-stream", &asked).await;
     }
     let Some(offer) = project.offer(listed) else { return missing("the file name has no valid version") };
-    let integrity = offer.digest.map(Integrity::sha256).unwrap_or_default();
+    let integrity = offer.digest.map_or_default(Integrity::sha256);
     pypi.gate.file(offer, Origin { url, integrity }, asked).await
 }
 

@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use axum::extract::State;
 use axum::http::{HeaderMap, header};
-use axum::response::{Html, IntoResponse as _, Response};
-use maud::{DOCTYPE, Markup, html};
+use axum::response::{self, IntoResponse as _, Response};
+use maud::{DOCTYPE, Html, html};
 use quorate_report::advice::{DO_NOT_INSTALL, Search, suspected_backdoor};
 use quorate_report::page;
 use quorate_tally::State as VerdictState;
@@ -46,10 +46,11 @@ pub(crate) async fn page(State(gate): State<Arc<Gate>>) -> Response {
             }
         }
     };
-    ([(header::CONTENT_SECURITY_POLICY, CONTENT_POLICY), (header::CACHE_CONTROL, "no-store")], Html(page.into_string())).into_response()
+    ([(header::CONTENT_SECURITY_POLICY, CONTENT_POLICY), (header::CACHE_CONTROL, "no-store")], response::Html(page.into_string()))
+        .into_response()
 }
 
-fn decision(line: &Line) -> Markup {
+fn decision(line: &Line) -> Html {
     let Line { time, action, package, file, reason, client, .. } = line;
     html! {
         article class=(if *action == Action::Block { "fail" } else { "warn" }) {
@@ -69,7 +70,7 @@ fn decision(line: &Line) -> Markup {
     }
 }
 
-fn steps(line: &Line) -> Markup {
+fn steps(line: &Line) -> Html {
     // `explain` would send a private name to the coordinator.
     let (step, command) = match crate::private::command_for(line) {
         Some(scan) if line.file.rsplit('.').next() == Some("module") => {

@@ -69,7 +69,7 @@ pub async fn find(named: &[Registry]) -> Result<Discovery, AddressError> {
     }
     let apt = match configured("apt") {
         Some(text) => vec![quorate_registries::address::parse(text, "`--registry`")?],
-        None => apt::settings().parent().map(apt::addresses_in).unwrap_or_default(),
+        None => apt::settings().parent().map_or_default(apt::addresses_in),
     };
     let mut shown = Vec::new();
     let pypi = shown_as(&mut shown, "pypi", pypi, |indexes: &Indexes| joined(indexes.all()))?;
@@ -89,7 +89,7 @@ pub async fn of_images(named: &[Registry]) -> Result<Sources, AddressError> {
     let snapshot = all("snapshot").next().map(parse).transpose()?;
     let mut apt: Vec<_> = all("apt").map(parse).collect::<Result<_, _>>()?;
     if apt.is_empty() {
-        apt = apt::settings().parent().map(apt::addresses_in).unwrap_or_default();
+        apt = apt::settings().parent().map_or_default(apt::addresses_in);
         apt.dedup();
     }
     let unshown = &mut Vec::new();

@@ -113,7 +113,7 @@ impl Views {
         }
         let bytes = store.log().leaf(leaf).map_err(|source| StoreError::Io { activity: "reading a log entry", source })?;
         let envelope = Envelope::parse(&bytes, ENTRY_BYTES_MAX).ok();
-        let payload = envelope.as_ref().map(Envelope::payload).unwrap_or_default();
+        let payload = envelope.as_ref().map_or_default(Envelope::payload);
         // Nothing but the type is parsed at first, because most entries are no news.
         let view = match predicate_type(payload).ok() {
             Some(kind) if kind == RebuildResult::TYPE && String::from_utf8_lossy(payload).contains(ORDERED_WITHOUT) => {

@@ -42,7 +42,7 @@ use axum::http::{HeaderValue, StatusCode, Uri, header};
 use axum::response::{IntoResponse as _, Redirect, Response};
 use axum::routing::get;
 use data_encoding::BASE64;
-use maud::Markup;
+use maud::Html;
 use quorate_proto::{Digest, Purl, Timestamp};
 use serde::Deserialize;
 
@@ -257,12 +257,12 @@ fn failure(app: &App, error: &ApiError) -> Response {
     page(app, error.status(), title, &message(title, error.hint()))
 }
 
-fn page(app: &App, status: StatusCode, title: &str, body: &Markup) -> Response {
+fn page(app: &App, status: StatusCode, title: &str, body: &Html) -> Response {
     page_with(app, status, title, "", body)
 }
 
 /// Renders a page with a text in its search field.
-fn page_with(app: &App, status: StatusCode, title: &str, search: &str, body: &Markup) -> Response {
+fn page_with(app: &App, status: StatusCode, title: &str, search: &str, body: &Html) -> Response {
     let frame = Frame { title, search, style: STYLE, log_size: app.store().log().published().head.size, vkey: &app.vkey };
     let html = frame.render(body).into_string();
     let headers = [

@@ -101,7 +101,7 @@ impl SlotAnswer {
 /// Renders the body of `…/results`: all evidence about an artifact's slot.
 pub(super) fn results(store: &Store, artifact: &ArtifactId) -> Result<Vec<u8>, StoreError> {
     let found = store.results(&artifact.slot, store.log().published().head.size)?;
-    let named = || Ok(store.verdict(artifact)?.map(|view| view.verdict.rests_on()).unwrap_or_default());
+    let named = || Ok(store.verdict(artifact)?.map_or_default(|view| view.verdict.rests_on()));
     fitted(SlotAnswer::of(artifact.clone(), &found), |all| [&mut all.commitments, &mut all.checks], named, BUNDLE_BYTES_MAX)
 }
 

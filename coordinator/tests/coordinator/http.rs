@@ -36,9 +36,9 @@ async fn results_become_a_verdict_that_a_stranger_recomputes_from_the_bundle() {
     let mut running = place.start().await;
     let mut watched = running.client.watch_verdicts(api::WatchVerdictsRequest {}).await.unwrap().into_inner();
     let click = artifact("click", "8.1.8", "");
-    for node in 0..4 {
-        let outcome = if node == 3 { equivalent(&click) } else { identical(&click) };
-        let item = network.nodes[node].sign(&click, outcome);
+    for (index, node) in network.nodes[..4].iter_mut().enumerate() {
+        let outcome = if index == 3 { equivalent(&click) } else { identical(&click) };
+        let item = node.sign(&click, outcome);
         running.submit(&[item]).await.unwrap();
     }
     let verdict = running.await_state(&click.digest, "reproduced").await;
@@ -105,9 +105,9 @@ async fn a_backdoored_artifact_is_suspect_on_every_page_and_its_texts_stay_harml
     let mut running = place.start().await;
     let click = artifact("click", "8.1.8", "backdoored");
     let report = report();
-    for node in 0..5 {
-        let outcome = if node == 4 { identical(&click) } else { backdoored(&click, Some(Digest::of(&report))) };
-        let item = network.nodes[node].sign_with(&click, outcome, |result| {
+    for (index, node) in network.nodes[..5].iter_mut().enumerate() {
+        let outcome = if index == 4 { identical(&click) } else { backdoored(&click, Some(Digest::of(&report))) };
+        let item = node.sign_with(&click, outcome, |result| {
             if let Some(source) = &mut result.source {
                 source.uri = "javascript:alert(1)//<img src=x onerror=alert(1)>".into();
             }

@@ -100,9 +100,9 @@ async fn feeds_and_evidence_come_from_a_node_and_go_to_a_late_joiner() {
     let running = place.start().await;
     let click = artifact("click", "8.1.8", "");
     let node = Arc::new(Peer::default());
-    for n in 0..3 {
-        let item = network.nodes[n].sign(&click, identical(&click));
-        node.feeds.lock().unwrap().insert(network.nodes[n].key.node_id(), vec![item]);
+    for signer in &mut network.nodes[..3] {
+        let item = signer.sign(&click, identical(&click));
+        node.feeds.lock().unwrap().insert(signer.key.node_id(), vec![item]);
     }
     let provenance = network.nodes[0].provenance(&click);
     node.blobs.lock().unwrap().insert(Digest::of(&provenance), provenance.clone());
@@ -136,8 +136,8 @@ async fn checkpoints_are_told_and_so_is_how_their_trees_begin() {
     let click = artifact("click", "8.1.8", "");
     let began = Instant::now();
     let mut sizes = Vec::new();
-    for n in 0..2 {
-        let item = network.nodes[n].sign(&click, identical(&click));
+    for signer in &mut network.nodes[..2] {
+        let item = signer.sign(&click, identical(&click));
         running.submit(&[item]).await.unwrap();
         let size = running.quiet().await.size;
         sizes.push(size);

@@ -46,9 +46,9 @@ async fn its_own_trees_go_together_and_a_smaller_one_of_another_history_convicts
     let core = core(folder.path(), network.policy(2)).await;
     let mesh = mesh_of(&core, &network);
     let about = artifact("click", "8.1.8", "");
-    for n in 0..2 {
+    for node in &mut network.nodes[..2] {
         assert_eq!(checkpoints_and_proofs(&mesh).await, (1, Vec::new()));
-        let item = network.nodes[n].sign(&about, identical(&about));
+        let item = node.sign(&about, identical(&about));
         assert_eq!(core.app.ingest.accept(vec![item]).await, [Accepted::New]);
     }
     let store = core.app.store();

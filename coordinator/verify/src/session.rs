@@ -280,7 +280,7 @@ impl Session {
             let gathered = Gathered { declarations: self.server.declarations().await?, ..Gathered::default() };
             found.assessments.push(assess(&self.trust, Subject::Bytes(digest), &gathered, self.times));
         }
-        let releases = package.map_or_else(|| name.map(named_releases).unwrap_or_default(), |package| vec![package.clone()]);
+        let releases = package.map_or_else(|| name.map_or_default(named_releases), |package| vec![package.clone()]);
         self.apply_advisories(&mut found, &releases).await?;
         if list.truncated || order.cut > 0 {
             found.is_cut("more packages contain this file than can be checked: pass --package PURL to choose one");

@@ -62,7 +62,7 @@ enum Format {
 
 fn main() -> ExitCode {
     // Fails only if a provider is installed already, which works too.
-    let _ = rustls::crypto::ring::default_provider().install_default();
+    let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
     let args = Args::parse();
     let ran = tokio::runtime::Runtime::new().context("starting the runtime").and_then(|runtime| runtime.block_on(run_until_stopped(args)));
     match ran {

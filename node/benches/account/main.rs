@@ -49,7 +49,7 @@ struct Entry {
 
 #[tokio::main]
 async fn main() -> anyhow::Result<ExitCode> {
-    let _ = rustls::crypto::ring::default_provider().install_default();
+    let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
     let Arguments { list, mirror, survey, .. } = Arguments::parse();
     let text = std::fs::read(&list).with_context(|| format!("reading {}", list.display()))?;
     let entries: Vec<Entry> = serde_json::from_slice(&text).with_context(|| format!("reading {} as a list of files", list.display()))?;

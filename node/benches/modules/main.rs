@@ -27,7 +27,7 @@ struct Row {
 
 #[tokio::main]
 async fn main() -> anyhow::Result<()> {
-    let _ = rustls::crypto::ring::default_provider().install_default();
+    let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
     let arguments: Vec<_> = std::env::args().skip(1).filter(|argument| argument != "--bench").collect();
     let [list, mirror] = &arguments[..] else { anyhow::bail!("pass a list of releases and a mirror rule") };
     let (folder, git) = (tempfile::tempdir()?, GitAccess { mirrors: vec![mirror.parse()?], ..GitAccess::default() });

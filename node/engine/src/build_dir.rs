@@ -22,6 +22,9 @@ use crate::sandbox::{self, Bind, Command, Exit, Finished, Limits, Mode, Network,
 pub const SOURCE: &str = "/build/src";
 /// The path of the fetched inputs inside, such as a virtual environment or a package cache.
 pub const TOOLS: &str = "/build/tools";
+/// The machine's part of a build's `PATH`. The system's own programs come first, because the inventory lists them, and because a wrapper in
+/// `/usr/local/bin` may start a program that the sandbox does not show.
+pub(crate) const SYSTEM_PATH: &str = "/usr/bin:/bin:/usr/local/bin";
 /// The path inside to which builds write their result.
 pub const OUT: &str = "/build/out";
 
@@ -350,7 +353,7 @@ pub(crate) fn is_look_up(violation: &str) -> bool {
 }
 
 fn fixed_variables() -> BTreeMap<String, String> {
-    let path = format!("{TOOLS}/bin:/usr/local/bin:/usr/bin:/bin");
+    let path = format!("{TOOLS}/bin:{SYSTEM_PATH}");
     [("PATH", path.as_str()), ("LC_ALL", "C.UTF-8"), ("TZ", "UTC")].map(|(name, value)| (name.to_owned(), value.to_owned())).into()
 }
 

@@ -223,7 +223,7 @@ fn has_no_new_privileges() -> bool {
 fn user_ranges() -> Finding {
     let id = |option| {
         let output = quorate_programs::command("id").and_then(|mut id| id.arg(option).output());
-        output.map(|output| first_line(&output.stdout)).unwrap_or_default()
+        output.map_or_default(|output| first_line(&output.stdout))
     };
     let (name, number) = (id("-un"), id("-u"));
     let has_range = |file: &&str| {

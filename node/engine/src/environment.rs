@@ -101,14 +101,15 @@ struct PythonAnswer {
     version: String,
 }
 
-/// A Python program that finds the real interpreter. A wrapper such as pyenv's does not work in the sandbox.
+/// A Python program that finds the real interpreter. Neither a wrapper such as pyenv's nor a link such as uv's works in the sandbox.
 const ASK_PYTHON: &str = "import json, os, sys
 try:
     from pip import __version__ as pip
 except Exception:
     pip = None
 executable = os.path.realpath(getattr(sys, '_base_executable', None) or sys.executable)
-print(json.dumps({'executable': executable, 'prefixes': [sys.base_prefix, sys.base_exec_prefix], 'pip': pip, 'version': '%d.%d.%d' % sys.version_info[:3]}))";
+prefixes = [os.path.realpath(prefix) for prefix in (sys.base_prefix, sys.base_exec_prefix)]
+print(json.dumps({'executable': executable, 'prefixes': prefixes, 'pip': pip, 'version': '%d.%d.%d' % sys.version_info[:3]}))";
 
 impl Python {
     /// The program whose output [`Self::from_answer`] reads.

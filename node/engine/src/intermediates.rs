@@ -129,7 +129,7 @@ impl Before {
 /// tools, or differ in every build.
 fn is_left_out(path: &Path) -> bool {
     let folder = |part: &std::path::Component<'_>| FOLDERS_LEFT_OUT.iter().any(|name| part.as_os_str() == *name);
-    let name = path.file_name().map(OsStrExt::as_bytes).unwrap_or_default();
+    let name = path.file_name().map_or_default(OsStrExt::as_bytes);
     path.components().any(|part| folder(&part))
         || ENDINGS_LEFT_OUT.iter().any(|ending| name.ends_with(ending.as_bytes()))
         || FILES_LEFT_OUT.iter().any(|file| path == Path::new(file))

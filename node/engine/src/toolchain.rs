@@ -249,7 +249,7 @@ impl ToolchainCache {
             for version in self.versions(kind) {
                 let Some(toolchain) = self.read(kind, &version) else { continue };
                 let used = self.folder_of(kind, &version).and_then(|folder| folder.join(RECORD).metadata().ok()?.modified().ok());
-                let size = entries(&toolchain.folder).map(|all| all.iter().map(|entry| entry.size_bytes).sum()).unwrap_or_default();
+                let size = entries(&toolchain.folder).map_or_default(|all| all.iter().map(|entry| entry.size_bytes).sum());
                 all.push((toolchain, size, used.unwrap_or(SystemTime::UNIX_EPOCH)));
             }
         }

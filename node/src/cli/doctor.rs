@@ -52,7 +52,7 @@ struct Patient {
 pub(crate) async fn run(args: Args) -> anyhow::Result<ExitCode> {
     let format = args.format;
     let Patient { machine, dir, certificate, source, work, places } = patient(args).await?;
-    let mut findings = machine.as_ref().map(doctor::examine).unwrap_or_default();
+    let mut findings = machine.as_ref().map_or_default(doctor::examine);
     findings.extend(registries::findings(&places).await);
     findings.extend(source.as_ref().map(cloning));
     findings.extend(work);
@@ -134,7 +134,7 @@ async fn patient(args: Args) -> anyhow::Result<Patient> {
         let config = Config::load(&path).context("loading the configuration")?;
         super::company::obey(&path)?;
         let known = known(&config);
-        let vetted = known.list().map(|list| Vetted::of(list, config.coordinator.submit.as_deref())).unwrap_or_default();
+        let vetted = known.list().map_or_default(|list| Vetted::of(list, config.coordinator.submit.as_deref()));
         let mut work: Vec<_> = [work(&config, &known)].into_iter().chain(vetted.refusals.into_iter().map(refused)).collect();
         let places = config.watch_places_with(&vetted.list.debian)?;
         work.extend(watch::unfollowed::before_start(&vetted.list, &places).await.into_iter().map(unfollowed));

@@ -74,7 +74,7 @@ fn line(entry: &EntryStatement) -> String {
             (check.signed_at, says, &check.package, check.file.clone())
         }
     };
-    let warning = accusation(entry).map(|headline| format!("  warning: {headline}")).unwrap_or_default();
+    let warning = accusation(entry).map_or_default(|headline| format!("  warning: {headline}"));
     format!("{:>6}  {}  {says:<20}  {package}  {file}{warning}", entry.position().sequence, at.to_minute())
 }
 

@@ -79,7 +79,7 @@ impl Args {
 }
 
 fn name_of(job: &Pending) -> String {
-    let file = job.job.file.as_ref().map(|file| format!("  {file}")).unwrap_or_default();
+    let file = job.job.file.as_ref().map_or_default(|file| format!("  {file}"));
     format!("{}{file}", job.job.package)
 }
 

@@ -207,7 +207,7 @@ pub(super) fn with_hint(error: RebuildError) -> anyhow::Error {
 }
 
 pub(super) fn exit_code(finding: &Finding) -> u8 {
-    let conclusion = finding.account.as_ref().map(|account| account.conclusion).unwrap_or_default();
+    let conclusion = finding.account.as_ref().map_or_default(|account| account.conclusion);
     if conclusion.accuses() || (conclusion.admits_a_match() && matches!(finding.outcome, Outcome::Different { .. })) {
         DIFFERENT
     } else if conclusion == Conclusion::NoObjection && finding.outcome.reproduces() {
@@ -229,7 +229,7 @@ pub(super) fn headline(finding: &Finding) -> Option<String> {
 /// The result as `--format json` prints it.
 pub(super) fn view(finding: &Finding) -> Value {
     let mut outcome = serde_json::to_value(&finding.outcome).unwrap_or_default();
-    let taken = |outcome: &mut Value, key: &str| outcome.get_mut(key).map(Value::take).unwrap_or_default();
+    let taken = |outcome: &mut Value, key: &str| outcome.get_mut(key).map_or_default(Value::take);
     let (passes, differences) = (taken(&mut outcome, "passes"), taken(&mut outcome, "differences"));
     json!({
         "schemaVersion": SCHEMA_VERSION,

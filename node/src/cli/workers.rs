@@ -86,7 +86,7 @@ fn running(config: &Config) -> Option<Ready> {
 }
 
 fn list(config: &Config, roster: &Roster, format: Format) -> anyhow::Result<()> {
-    let (members, status) = (roster.members()?, running(config).map(|_| roster.status()).unwrap_or_default());
+    let (members, status) = (roster.members()?, running(config).map_or_default(|_| roster.status()));
     let width = members.keys().map(String::len).max().unwrap_or_default();
     for (name, member) in &members {
         let does = status.get(name).cloned().unwrap_or_default();

@@ -186,7 +186,7 @@ impl CatchUp {
     }
 
     async fn page(&self, http: &Http, query: &str, before: Option<u64>) -> anyhow::Result<Page> {
-        let before = before.map(|before| format!("&before={before}")).unwrap_or_default();
+        let before = before.map_or_default(|before| format!("&before={before}"));
         let url = format!("{}/api/v1/verdicts?{query}{before}", self.coordinator.trim_end_matches('/'));
         Ok(serde_json::from_slice(&http.bytes(&url.parse()?, "application/json", Currency::Now, PAGE_BYTES_MAX).await?.bytes)?)
     }

@@ -100,7 +100,7 @@ impl Membership {
 
     /// The addresses of Debian's services that the network hands out.
     pub(super) fn debian(&self) -> DebianAddresses {
-        self.list.as_ref().map(|list| list.debian.clone()).unwrap_or_default()
+        self.list.as_ref().map_or_default(|list| list.debian.clone())
     }
 
     /// The operators whose entries are accepted. The own ones always are.
@@ -135,7 +135,7 @@ impl Membership {
             Ok(work) => tracing::info!("the node watches {work}"),
             Err(idle) => tracing::warn!("{idle}"),
         }
-        let mut list = self.list.as_ref().map(|list| places.watch.share_of(list)).unwrap_or_default();
+        let mut list = self.list.as_ref().map_or_default(|list| places.watch.share_of(list));
         feeds.set_listed(config.watch.packages.iter().chain(&list.packages).cloned());
         list.packages.retain(|package| package.version().is_none() || !queue::is_done(&Job::of(package.clone()), signed.keys()));
         let feeds = feeds.clone();

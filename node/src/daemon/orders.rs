@@ -189,7 +189,7 @@ impl Desk {
     /// Takes releases that have waited, then new ones.
     fn take_all(&mut self, orders: &[&VerifiedOrder], signed: &BTreeMap<ArtifactId, bool>) -> Result<(), QueueError> {
         for order in orders {
-            let waiting = self.done.orders.get(&order.digest()).map(|taken| taken.waiting.clone()).unwrap_or_default();
+            let waiting = self.done.orders.get(&order.digest()).map_or_default(|taken| taken.waiting.clone());
             for place in waiting {
                 if self.done.builds < self.builds_per_day {
                     self.take(order, place, signed)?;

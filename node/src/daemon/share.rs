@@ -25,7 +25,7 @@ pub(super) struct Share {
 
 impl Share {
     pub(super) fn new(operator: OperatorId, policy: Policy, beacon: Digest, watch: &WatchConfig, list: Option<&WatchList>) -> Self {
-        let (own, listed) = (watch.packages.iter().map(name_of).collect(), list.map(|list| list.packages.clone()).unwrap_or_default());
+        let (own, listed) = (watch.packages.iter().map(name_of).collect(), list.map_or_default(|list| list.packages.clone()));
         Self { operator, policy, beacon, deadline: Duration::from_secs(watch.step_in_seconds), own, listed }
     }
 

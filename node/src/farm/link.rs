@@ -177,7 +177,7 @@ impl Link {
         let comparison = extras.comparison.map(|details| serde_json::to_vec(details).expect("texts and numbers always serialise"));
         let comparison = comparison.unwrap_or_default();
         let encode = |report: &Report| serde_json::to_vec(report).expect("a report holds nothing that JSON cannot say");
-        let mut report = report.map(encode).unwrap_or_default();
+        let mut report = report.map_or_default(encode);
         if report.len() + origin.len() + comparison.len() > MESSAGE_BYTES_MAX - 64 {
             let reason = format!("the finding has {} bytes, and the limit is {MESSAGE_BYTES_MAX}", report.len());
             report = encode(&Report { outcome: Err(crate::queue::Failure::Final(reason)), precedent: None });

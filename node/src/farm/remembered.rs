@@ -73,7 +73,7 @@ impl Places<'_> {
 
 /// Writes the member `origin` or `tags` of a message.
 pub(super) fn encode_memory(memory: Option<&impl Serialize>) -> Vec<u8> {
-    memory.map(|memory| serde_json::to_vec(memory).expect("a memory holds only texts and numbers")).unwrap_or_default()
+    memory.map_or_default(|memory| serde_json::to_vec(memory).expect("a memory holds only texts and numbers"))
 }
 
 /// Reads the member `origin` or `tags` of a message.

@@ -17,7 +17,7 @@ use quorate_durable::{self as durable, Access, Draft, Flush};
 use quorate_proto::Digest;
 use quorate_proto::format::Format;
 use quorate_proto::invitation::is_plain_name;
-use rcgen::{BasicConstraints, Certificate, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, KeyPair, PKCS_ED25519};
+use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, ExtendedKeyUsagePurpose, IsCa, KeyPair, PKCS_ED25519};
 use serde::{Deserialize, Serialize};
 
 use super::Activity;
@@ -100,17 +100,17 @@ impl Roster {
     }
 
     fn issue(&self, name: &str, purpose: ExtendedKeyUsagePurpose) -> anyhow::Result<Credentials> {
-        let (authority, authority_key) = self.authority()?;
+        let authority = self.authority()?;
         let hosts = Vec::from_iter((purpose == ExtendedKeyUsagePurpose::ServerAuth).then(|| name.to_owned()));
         let (mut wanted, key) = (CertificateParams::new(hosts)?, KeyPair::generate_for(&PKCS_ED25519)?);
         wanted.distinguished_name.push(DnType::CommonName, name);
         wanted.extended_key_usages.push(purpose);
-        let certificate = wanted.signed_by(&key, &authority, &authority_key)?;
+        let certificate = wanted.signed_by(&key, &authority)?;
         Ok(Credentials { authority: authority.der().to_vec(), certificate: certificate.der().to_vec(), key: key.serialize_der() })
     }
 
     /// The authority, whose key is made at its first use. The certificate follows from the key.
-    fn authority(&self) -> anyhow::Result<(Certificate, KeyPair)> {
+    fn authority(&self) -> anyhow::Result<CertifiedIssuer<'static, KeyPair>> {
         let path = self.dir.join("authority.key");
         if !path.exists() {
             durable::private_dir(&self.dir).and_then(|()| adopt(&self.dir)).with_context(|| format!("making `{}`", self.dir.display()))?;
@@ -123,7 +123,7 @@ impl Roster {
         let mut wanted = CertificateParams::default();
         wanted.distinguished_name.push(DnType::CommonName, "Quorate workers");
         wanted.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
-        Ok((wanted.self_signed(&key)?, key))
+        Ok(CertifiedIssuer::self_signed(wanted, key)?)
     }
 
     fn create(&self, path: &Path, bytes: &[u8]) -> anyhow::Result<()> {

@@ -137,7 +137,7 @@ impl ComparisonSubmitter {
     async fn retry_too_early(&mut self) -> Result<(), AttemptError> {
         let mut refused = Vec::new();
         for cursor in self.too_early.clone() {
-            let items = self.read(cursor).await?.map(|batch| batch.items).unwrap_or_default();
+            let items = self.read(cursor).await?.map_or_default(|batch| batch.items);
             if self.submit(&items).await?.refusal.as_deref() == Some(FUTURE) {
                 refused.push(cursor);
             }
@@ -150,7 +150,7 @@ impl ComparisonSubmitter {
     /// Removes a segment if the log has all of its attestations, and otherwise sets it aside.
     async fn retire(&mut self, segment: u64) -> Result<(), AttemptError> {
         let batch = self.read(Cursor { segment, offset: 0 }).await?.filter(|batch| batch.end.segment == segment);
-        let answer = self.submit(&batch.map(|batch| batch.items).unwrap_or_default()).await?;
+        let answer = self.submit(&batch.map_or_default(|batch| batch.items)).await?;
         let journal = self.journal.clone();
         let Some(reason) = answer.refusal else { return blocking(move || journal.remove(segment)).await };
         tracing::warn!(reason, segment, "the coordinator still refuses a comparison, so its segment is kept with the extension `.refused`");

@@ -185,7 +185,7 @@ impl WatchConfig {
     pub fn work(&self, list: Option<&WatchList>) -> Result<String, &'static str> {
         let listed = list.map_or(0, |list| list.packages.len());
         let whole = list.map_or_else(|| self.feeds.iter().copied().collect(), |list| self.whole(list));
-        let refused = list.map(|list| self.refused(list)).unwrap_or_default();
+        let refused = list.map_or_default(|list| self.refused(list));
         match (self.packages.len(), whole.len(), listed.min(self.network_max)) {
             (0, 0, 0) if !refused.is_empty() => {
                 Err("this node has nothing to do: its network follows whole registries, so allow them in `watch.network_registries`")

@@ -193,7 +193,7 @@ impl Status {
     fn lacking(&self, file: &StateFile) -> BTreeSet<Purl> {
         let missing =
             |watched: &Watched| self.watches.iter().flatten().find(|file| file.watched == *watched).map(|file| &file.state.missing);
-        self.registry_of(file).map(|registry| registry.lacking(missing)).unwrap_or_default()
+        self.registry_of(file).map_or_default(|registry| registry.lacking(missing))
     }
 }
 

@@ -40,7 +40,7 @@ async fn read(response: Response) -> (u16, String, String) {
 
 #[tokio::test]
 async fn answers_over_http_follow_the_specification() {
-    let _ = rustls::crypto::ring::default_provider().install_default();
+    let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
     let dir = tempfile::tempdir().unwrap();
     let serving = Serving::start(&config(), dir.path(), None, None).await.unwrap();
     let client = reqwest::Client::builder().no_proxy().tls_certs_only([]).build().unwrap();
@@ -152,7 +152,7 @@ fn a_witness_without_a_log_or_with_a_bad_name_does_not_start() {
 
 #[tokio::test]
 async fn slow_senders_do_not_delay_other_requests() {
-    let _ = rustls::crypto::ring::default_provider().install_default();
+    let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
     let dir = tempfile::tempdir().unwrap();
     let serving = Serving::start(&config(), dir.path(), None, None).await.unwrap();
     let address: SocketAddr = serving.listening.url.trim_start_matches("http://").parse().unwrap();

@@ -97,7 +97,7 @@ impl World {
 
     /// The same with these other crates in the publisher's registry, and in the node's.
     async fn published_among(folder: tempfile::TempDir, [then, now]: [Vec<Crate>; 2], publish: impl FnOnce(Vec<u8>) -> Vec<u8>) -> Self {
-        let _ = rustls::crypto::ring::default_provider().install_default();
+        let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
         let tree = folder.path().join("o+demo");
         let commit = git(&tree, &["rev-parse", "HEAD"]);
         let then = serve(then, &Counted::default()).await;

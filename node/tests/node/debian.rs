@@ -22,7 +22,7 @@ use quorate_registries::cache::Reuse;
 
 /// Settings of an engine with its cache in `cache`.
 fn config(work: &Path, cache: PathBuf) -> EngineConfig {
-    let _ = rustls::crypto::ring::default_provider().install_default();
+    let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
     EngineConfig {
         work_dir: work.join("work"),
         cache_dir: cache,

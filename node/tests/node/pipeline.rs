@@ -40,6 +40,7 @@ use std::time::Duration;
 use quorate_node::archive::address::ArchiveSettings;
 use quorate_node::attest::Finding;
 use quorate_node::ecosystem::ToolchainUse;
+use quorate_node::environment::Python;
 use quorate_node::pipeline::{DebianUse, Disposition, Engine, EngineConfig, Job, RebuildError, Silent};
 use quorate_node::resolve::GitAccess;
 use quorate_node::sandbox::{self, Limits};
@@ -62,7 +63,7 @@ struct Bench {
 
 impl Bench {
     fn new(index: Option<&Index>) -> Self {
-        let _ = rustls::crypto::ring::default_provider().install_default();
+        let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
         let folder = tempfile::tempdir().unwrap();
         let config = EngineConfig {
             work_dir: folder.path().join("work"),
@@ -112,6 +113,15 @@ fn failure(finding: &Finding) -> (Phase, &str) {
         Outcome::BuildFailed { phase, summary } => (*phase, summary),
         other => panic!("{other:?}"),
     }
+}
+
+#[tokio::test]
+async fn a_python_whose_installation_is_behind_a_link_is_shown_at_its_real_place() {
+    let real = Python::detect("python3".as_ref()).await.unwrap();
+    let folder = tempfile::tempdir().unwrap();
+    let (prefix, link) = (real.executable.ancestors().nth(2).unwrap(), folder.path().join("3"));
+    std::os::unix::fs::symlink(prefix, &link).unwrap();
+    assert_eq!(Python::detect(&link.join(real.executable.strip_prefix(prefix).unwrap())).await.unwrap(), real);
 }
 
 #[tokio::test]

@@ -37,7 +37,7 @@ const NO_REPOSITORIES: &str = "https://=file:///nonexistent/{owner}/{name}";
 
 /// The four releases, and the key of the Debian archive.
 fn releases() -> (Vec<Honest>, Option<Key>) {
-    let _ = rustls::crypto::ring::default_provider().install_default();
+    let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
     let key = Key::make();
     let mut all = vec![honest::pypi(), honest::npm(), honest::cargo()];
     all.extend(key.as_ref().map(honest::deb));
@@ -93,7 +93,7 @@ async fn a_broken_registry_says_nothing_about_a_release() {
 
 #[tokio::test]
 async fn a_host_that_refuses_with_429_gets_a_pause_from_all_builds_and_watches() {
-    let _ = rustls::crypto::ring::default_provider().install_default();
+    let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
     for (fault, is_watch_first) in [(Fault::Busy, false), (Fault::Status(429), false), (Fault::Status(429), true)] {
         let (server, folder) = (Server::start(honest::pypi().files, fault, Scope::All, None).await, tempfile::tempdir().unwrap());
         let cache = quorate_registries::cache::Cache::open(folder.path()).unwrap();
@@ -164,7 +164,7 @@ async fn a_password_goes_to_its_own_host_and_nowhere_else() {
 #[tokio::test]
 async fn a_password_in_a_package_url_is_not_signed() {
     let (release, folder) = (honest::pypi(), tempfile::tempdir().unwrap());
-    let _ = rustls::crypto::ring::default_provider().install_default();
+    let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
     let word = format!("Basic {}", BASE64.encode(b"me:s3cret"));
     let server = Server::start(release.files.clone(), Fault::None, Scope::All, Some(&word)).await;
     let usual = Server::start(release.files.clone(), Fault::None, Scope::All, None).await;

@@ -134,7 +134,7 @@ impl SyncRequest {
     /// Encodes the message.
     pub fn encode(&self) -> Vec<u8> {
         use api::sync_request::Want;
-        let known = |digest: &Option<Digest>| digest.map(|digest| digest.as_bytes().to_vec()).unwrap_or_default().into();
+        let known = |digest: &Option<Digest>| digest.map_or_default(|digest| digest.as_bytes().to_vec()).into();
         let want = match self {
             Self::Heads { known: digest } => Want::Heads(api::Heads { known: known(digest) }),
             Self::Entries { node, from } => Want::Entries(position(node, *from)),
@@ -180,7 +180,7 @@ impl SyncResponse {
             Self::Same => Have::Same(api::Same {}),
             Self::Peers(records) => Have::Peers(api::PeerRecords { records: records.iter().cloned().map(Into::into).collect() }),
             Self::Notices(notices) => Have::Notices(api::NoticeList { notices: notices.iter().map(Notice::to_message).collect() }),
-            Self::Beginning(beginning) => Have::Beginning(beginning.as_ref().map(Beginning::to_message).unwrap_or_default()),
+            Self::Beginning(beginning) => Have::Beginning(beginning.as_ref().map_or_default(Beginning::to_message)),
         };
         api::SyncResponse { have: Some(have), clock }.encode_to_vec()
     }
@@ -278,7 +278,7 @@ impl Beginning {
 }
 
 fn head_to_message(node: &NodeId, head: &FeedHead) -> api::FeedHead {
-    let last = head.last().map(|last| last.as_bytes().to_vec()).unwrap_or_default();
+    let last = head.last().map_or_default(|last| last.as_bytes().to_vec());
     api::FeedHead { node: node.as_bytes().to_vec().into(), next: head.next(), last: last.into() }
 }
 

@@ -212,7 +212,7 @@ impl Proposal {
             }
         }
         let quorum = Quorum::of(policy, policy.rules_for(&verdict.artifact.slot.package));
-        let shared = sides.into_iter().find(|(_, side)| quorum.holds(side)).map(|(items, _)| items).unwrap_or_default();
+        let shared = sides.into_iter().find(|(_, side)| quorum.holds(side)).map_or_default(|(items, _)| items);
         shared.into_iter().filter_map(|item| if let Item::Member(member) = item { Some(member) } else { None }).collect()
     }
 

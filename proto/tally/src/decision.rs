@@ -58,7 +58,7 @@ pub enum Ground {
 pub fn decide(question: Question<'_>, advisories: &[Notice], known: &[Conclusion]) -> Decision {
     let known = &*question.without_other_moves(known);
     let own = question.own(known);
-    let details = own.map(|own| own.details.clone()).unwrap_or_default();
+    let details = own.map_or_default(|own| own.details.clone());
     if !advisories.is_empty() {
         let reason = advisories.iter().map(Notice::to_string).collect::<Vec<_>>().join("; ");
         let details = Details { sources: details.sources, ..Details::default() };

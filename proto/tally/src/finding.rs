@@ -40,7 +40,7 @@ pub fn accusation(conclusion: Conclusion) -> String {
 
 /// The values of a vouch's `rebuilt` that explain a result. Empty if the result does not speak against the file.
 pub fn vouchable(result: &RebuildResult) -> Vec<String> {
-    let conclusion = result.account.as_ref().map(|account| account.conclusion).unwrap_or_default();
+    let conclusion = result.account.as_ref().map_or_default(|account| account.conclusion);
     let rebuilt = other_file(&result.outcome).filter(|_| conclusion.accuses() || conclusion.admits_a_match());
     conclusion.accuses().then(|| accusation(conclusion)).into_iter().chain(rebuilt).collect()
 }

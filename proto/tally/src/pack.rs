@@ -363,7 +363,7 @@ impl Conclusion {
         let details = format!("{caveat}\t{severity}\t{sources}\t{}\t{since}", word(&DEPARTURES, &self.details.departure));
         let examined = word(&EXAMINED, &cooldown.is_examined);
         let signals = list(cooldown.signals.iter().filter_map(|kind| Some(serde_json::to_value(kind).ok()?.as_str()?.to_owned())));
-        let sum = self.details.sum.map(|sum| format!("\t{sum}")).unwrap_or_default();
+        let sum = self.details.sum.map_or_default(|sum| format!("\t{sum}"));
         format!("{digest}\t{package}\t{file}\t{published}\t{disposition}\t{state}\t{reason}\t{details}\t{examined}\t{signals}{sum}\n")
     }
 

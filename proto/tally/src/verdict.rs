@@ -337,7 +337,7 @@ impl Verdict {
 
     /// The numbers behind the state, in one sentence.
     pub fn counted(&self) -> String {
-        let when = self.decided_before.map(|index| format!(" before the join at log index {index}")).unwrap_or_default();
+        let when = self.decided_before.map_or_default(|index| format!(" before the join at log index {index}"));
         let of = |count, what| format!("{count} of {} {} {what}, threshold {}{when}", self.enrolled, self.members(), self.threshold);
         if let Some(end) = self.grace_until {
             let numbers = if self.differ > 0 { of(self.differ, "found a mismatch") } else { of(self.unverified, "could not verify it") };

@@ -109,7 +109,7 @@ impl Word {
             conclusion,
             weight: account.and_then(Account::departure),
             awaits_commit: account.is_some_and(Account::awaits_commit),
-            basis: account.map(Basis::of).unwrap_or_default(),
+            basis: account.map_or_default(Basis::of),
             is_founded: has_commit || (outcome.reproduces() && conclusion == Some(Conclusion::NoObjection)),
             ordered: (!ordered.is_empty()).then(|| Digest::of(ordered.as_bytes())),
         }

@@ -168,7 +168,7 @@ struct PathShape {
 impl PathShape {
     /// The shape of the path of leaf `index` in a tree whose last leaf is `last`.
     fn between(index: u64, last: u64) -> Self {
-        let inner = u64::BITS - (index ^ last).leading_zeros();
+        let inner = (index ^ last).bit_width();
         let above = index.checked_shr(inner).unwrap_or(0);
         Self { inner: inner as usize, border: above.count_ones() as usize }
     }

@@ -43,7 +43,7 @@ struct Args {
 
 #[tokio::main]
 async fn main() -> ExitCode {
-    let _ = rustls::crypto::ring::default_provider().install_default();
+    let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
     let args = Args::parse();
     if args.list {
         println!("{}\nflood\nprivate\narchive\nproxy\nspeed\n", CLIENTS.map(|client| client.name).join("\n"));

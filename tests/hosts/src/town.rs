@@ -365,7 +365,7 @@ pub(crate) async fn until(what: &str, mut reached: impl AsyncFnMut() -> anyhow::
         match said {
             Ok(true) => return Ok(()),
             said if Instant::now() > end => {
-                let last = said.err().map(|error| format!(": {error:#}")).unwrap_or_default();
+                let last = said.err().map_or_default(|error| format!(": {error:#}"));
                 bail!("waited {} s in vain for {what}{last}", PATIENCE.as_secs());
             }
             _ => sleep(LOOK_EVERY).await,

@@ -126,7 +126,7 @@ class Key:
     type: Type
     default: str
     meaning: str
-    children: list["Key"]
+    children: list[Key]
 
 
 def resolve(file: SettingsFile, rust_type: str, used_in: str) -> Type:

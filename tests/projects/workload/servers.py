@@ -57,7 +57,7 @@ class Request:
 class Server(ThreadingHTTPServer):
     request_queue_size = 1024
 
-    def __init__(self, handler: type["Handler"], locate: Callable[[str], Path | None]) -> None:
+    def __init__(self, handler: type[Handler], locate: Callable[[str], Path | None]) -> None:
         super().__init__(("127.0.0.1", 0), handler)
         self.locate = locate
         self.url = f"http://127.0.0.1:{self.server_port}"

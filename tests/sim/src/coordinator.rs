@@ -202,7 +202,7 @@ impl Coordinator {
     }
 
     fn tally_slot(&mut self, slot: &ArtifactSlot, time: Timestamp, proofs: &[EquivocationProof]) {
-        let entries = self.logged.get(slot).map(Vec::as_slice).unwrap_or_default();
+        let entries = self.logged.get(slot).map_or_default(Vec::as_slice);
         let statements = || entries.iter().filter_map(|entry| entry.result());
         let commitments: Vec<Arc<VerifiedCommitment>> =
             entries.iter().filter_map(|entry| entry.commitment()).cloned().map(Arc::new).collect();

@@ -71,7 +71,7 @@ pub fn every_named_file_reaches_every_honest_node(world: &World) -> PromiseResul
     }
     let honest: Vec<usize> = world.honest().collect();
     let named = world.observed.honest_entries.iter().flat_map(|entry| {
-        let files = world.items.verified(entry.item).as_ref().map(|verified| verified.evidence()).unwrap_or_default();
+        let files = world.items.verified(entry.item).as_ref().map_or_default(|verified| verified.evidence());
         let pairs = honest.iter().flat_map(|node| files.iter().map(move |file| (*node, *file)));
         let lacking = pairs.filter(|(node, file)| world.nodes[*node].store.file(*file).is_none());
         lacking

@@ -128,10 +128,10 @@ fn download(gate: &Gate, upload: &Upload) -> String {
 /// Returns a verdict as in the table: its flags, or else its state and severity, and then the weight of its departures.
 fn words(said: &Value) -> String {
     let flags = all(said["flags"].as_array().into_iter().flatten().map(|flag| format!("`{}`", flag.as_str().unwrap())));
-    let severity = said["severity"].as_str().map(|severity| format!(", {severity}")).unwrap_or_default();
+    let severity = said["severity"].as_str().map_or_default(|severity| format!(", {severity}"));
     // Whether the bytes are equal too depends on this machine's versions of npm and cargo.
     let state = said["state"].as_str().unwrap().replace("equivalent", "reproduced");
-    let weight = said["departure"].as_str().filter(|_| state != "suspect").map(|weight| format!(", {weight}")).unwrap_or_default();
+    let weight = said["departure"].as_str().filter(|_| state != "suspect").map_or_default(|weight| format!(", {weight}"));
     if flags.is_empty() { format!("`{state}`{severity}{weight}") } else { flags + &weight }
 }
 

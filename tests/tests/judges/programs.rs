@@ -12,8 +12,8 @@ use serde_json::Value;
 
 /// Returns the folder with the programs that cargo built.
 pub(crate) fn built() -> PathBuf {
-    // target/debug/deps/judges-…
-    std::env::current_exe().unwrap().ancestors().nth(2).unwrap().to_owned()
+    // target/debug/build/quorate-tests/HASH/out/judges-…
+    std::env::current_exe().unwrap().ancestors().nth(5).unwrap().to_owned()
 }
 
 /// Returns a command for one of this project's programs.

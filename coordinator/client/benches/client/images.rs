@@ -124,7 +124,7 @@ fn admission(home: &Path, program: &str, options: &[String]) {
     let mut command = Command::new(program);
     command.args(["admission", "--data=data", "--tls-certificate=tls.crt", "--tls-key=tls.key", &format!("--listen=127.0.0.1:{port}")]);
     let _webhook = Running(command.args(options).current_dir(home).stderr(Stdio::null()).spawn().unwrap());
-    let _ = rustls::crypto::ring::default_provider().install_default();
+    let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
     let certificate = reqwest::Certificate::from_pem(&fs::read(home.join("tls.crt")).unwrap()).unwrap();
     let client = reqwest::Client::builder().no_proxy().tls_certs_only([certificate]).build().unwrap();
     let review =

@@ -194,7 +194,7 @@ async fn fetch_steps<'a>(session: &Session, assessment: &'a Assessment) -> BTree
     let named = voting(assessment).filter_map(|(vote, statement)| Some((vote, statement, statement.result().provenance?)));
     for (vote, statement, digest) in named.take(REPORTS_MAX) {
         let bytes = session.server.blob(&digest).await.ok().flatten().unwrap_or_default();
-        let steps = read_provenance(&bytes, statement).map(|provenance| provenance.build_definition.recipe_steps()).unwrap_or_default();
+        let steps = read_provenance(&bytes, statement).map_or_default(|provenance| provenance.build_definition.recipe_steps());
         all.extend((!steps.is_empty()).then_some((vote.name.as_str(), steps)));
     }
     all

@@ -111,7 +111,7 @@ fn listing(settings: &TrustSettings) -> String {
     };
     let mut text = "Trusted publishers:\n".to_owned();
     for Publisher { name, url, key, group, .. } in settings.publishers() {
-        let group = group.as_ref().map(|group| format!("  (group {group})")).unwrap_or_default();
+        let group = group.as_ref().map_or_default(|group| format!("  (group {group})"));
         let _ = writeln!(text, "  {name:width$}  {url}{group}\n  {:width$}  {key}", "");
     }
     let check = settings.check();

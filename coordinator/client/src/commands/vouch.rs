@@ -127,7 +127,7 @@ async fn needless(session: &Session, found: &Found, format: Format) -> Answer {
     let mut notes = vec![NOTHING_TO_CLEAR.to_owned()];
     let files: Vec<_> = found.assessments.iter().filter_map(|file| file.subject.artifact().cloned()).collect();
     let gate = outlook(session, &files, &mut notes).await;
-    let text = gate.as_ref().map(Outlook::human).unwrap_or_default();
+    let text = gate.as_ref().map_or_default(Outlook::human);
     VouchView { gate: gate.as_ref(), notes: &notes, ..VouchView::default() }.answer(text, Exit::Met, format)
 }
 
@@ -180,8 +180,7 @@ async fn send(
     let mut notes = Vec::from_iter(signed.iter().any(|one| !policy.hears(one.declaration())).then_some(unheard));
     let gate = outlook(session, files, &mut notes).await;
     // Who was asked has seen the draft.
-    let text =
-        if args.yes { shown } else { String::new() } + &gate.as_ref().map(Outlook::human).unwrap_or_default() + &Draft::outcome(&sent);
+    let text = if args.yes { shown } else { String::new() } + &gate.as_ref().map_or_default(Outlook::human) + &Draft::outcome(&sent);
     Ok(VouchView { draft: Some(draft), declared: &sent, gate: gate.as_ref(), notes: &notes }.answer(text, Exit::Met, format))
 }
 

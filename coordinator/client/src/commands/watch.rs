@@ -231,7 +231,7 @@ fn human(assessment: &Assessment, alarm: Option<Severity>, locked: bool, warning
         Disposition::Violated => Tone::Bad,
     };
     let state = paint.tone(tone, verdict.state.name());
-    let alarm = alarm.map(|alarm| paint.tone(Tone::Bad, &format!(" ({alarm} alarm)"))).unwrap_or_default();
+    let alarm = alarm.map_or_default(|alarm| paint.tone(Tone::Bad, &format!(" ({alarm} alarm)")));
     let warning = match warning {
         Some(Warning::Published) => paint.tone(Tone::Bad, " (early warning)"),
         Some(Warning::Cleared) => " (early warning cleared)".to_owned(),

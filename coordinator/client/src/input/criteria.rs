@@ -337,7 +337,7 @@ fn dependencies(record: Record<'_>) -> impl Iterator<Item = &ResourceDescriptor>
 
 /// A dependency in words.
 pub(crate) fn describe(dependency: &ResourceDescriptor) -> String {
-    let digest = dependency.digest.as_ref().map(|set| format!(" {}", set.sha256)).unwrap_or_default();
+    let digest = dependency.digest.as_ref().map_or_default(|set| format!(" {}", set.sha256));
     let what = dependency.uri.as_deref().unwrap_or(&dependency.name);
     format!("{what}{digest}")
 }

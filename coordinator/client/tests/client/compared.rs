@@ -48,7 +48,7 @@ fn network_of_version_7() -> Network {
 
 fn look_up(policy: &str, server: &str, files: &[ArtifactId]) -> Vec<LookupAnswer> {
     // Fails only if a provider is installed already.
-    let _ = rustls::crypto::ring::default_provider().install_default();
+    let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
     let trust = Trust::of(Policy::parse(policy).expect("a policy")).expect("a usable log");
     let verifier = Verifier::from_server(trust, Server::at(server).expect("an address"));
     let questions: Vec<_> = files.iter().map(|file| Lookup::Release(file.slot.package.clone())).collect();
@@ -250,7 +250,7 @@ fn explain_lists_comparisons_and_no_command_counts_them() {
 fn the_route_refuses_too_many_questions_and_those_without_a_version() {
     let network = network(2);
     // Fails only if a provider is installed already.
-    let _ = rustls::crypto::ring::default_provider().install_default();
+    let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
     let http = reqwest::Client::builder().no_proxy().build().expect("a client");
     let runtime = tokio::runtime::Runtime::new().expect("a runtime");
     let ask = |questions: Value| {

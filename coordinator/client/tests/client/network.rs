@@ -116,7 +116,7 @@ impl Network {
         let question = serde_json::json!({ "questions": [package], "proofs": true });
         let is_last = |row: &serde_json::Value| row["envelope"].as_str().map(str::as_bytes) == Some(last) && row["proof"].is_string();
         // Fails only if a provider is installed already.
-        let _ = rustls::crypto::ring::default_provider().install_default();
+        let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
         let http = reqwest::Client::builder().no_proxy().build().expect("a client");
         let began = Instant::now();
         self.runtime.block_on(async {
@@ -141,7 +141,7 @@ impl Network {
     /// Submits a declaration. Returns once it can be read.
     pub(crate) fn declare(&self, envelope: &[u8]) {
         // Fails only if a provider is installed already.
-        let _ = rustls::crypto::ring::default_provider().install_default();
+        let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
         let (url, digest) = (format!("{}/api/v1/declarations", self.server), quorate_proto::Digest::of(envelope).to_string());
         self.runtime.block_on(async {
             let http = reqwest::Client::builder().no_proxy().build().expect("a client");
@@ -160,7 +160,7 @@ impl Network {
         let (name, member) = (format!("operator-{member}"), &self.world.members[member]);
         let request = Join { operator: member.operator(), name, token: invitation.token }.sign(member.root_key());
         // Fails only if a provider is installed already.
-        let _ = rustls::crypto::ring::default_provider().install_default();
+        let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
         let (http, began) = (reqwest::Client::builder().no_proxy().build().expect("a client"), Instant::now());
         loop {
             let answer = self

@@ -95,7 +95,7 @@ fn serve_api(world: &World, state: Arc<Mutex<State>>) -> String {
     assert!(made.status.success(), "{made:?}");
     let chain = vec![CertificateDer::from_pem_file(world.path("ca.crt")).expect("a certificate")];
     let key = PrivateKeyDer::from_pem_file(world.path("api.key")).expect("a key");
-    let config = rustls::ServerConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()));
+    let config = rustls::ServerConfig::builder_with_provider(Arc::new(rustls::crypto::aws_lc_rs::default_provider()));
     let config = config.with_safe_default_protocol_versions().expect("versions").with_no_client_auth();
     let config = Arc::new(config.with_single_cert(chain, key).expect("a pair"));
     let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");

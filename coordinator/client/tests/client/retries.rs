@@ -61,7 +61,7 @@ fn a_command_outlasts_closed_connections_and_errors_of_a_proxy() {
 #[test]
 fn a_server_that_stays_down_is_waited_for_once() {
     // Fails only if a provider is installed already.
-    let _ = rustls::crypto::ring::default_provider().install_default();
+    let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
     let runtime = tokio::runtime::Runtime::new().expect("a runtime");
     let ask = |address: &str| runtime.block_on(Server::at(address).expect("an address").artifacts(&Digest::of(b""))).is_ok();
     let (address, count) = proxy("", |_| Step::Status(502));

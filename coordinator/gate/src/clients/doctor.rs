@@ -148,7 +148,7 @@ fn in_project(gate: &Url) -> Vec<Finding> {
 fn in_settings(gate: &Url) -> Vec<Finding> {
     let mut all: Vec<_> = Client::EACH.into_iter().flat_map(|client| in_files(client, gate)).collect();
     if uses_gate(Client::Apt, gate) {
-        all.extend(apt::settings().parent().map(apt::lists_in).unwrap_or_default().iter().filter_map(|path| over_tls(path)));
+        all.extend(apt::settings().parent().map_or_default(apt::lists_in).iter().filter_map(|path| over_tls(path)));
     }
     all
 }

@@ -105,7 +105,7 @@ fn prepare(gate: &Url, folder: &Path, scopes: &BTreeMap<String, String>) -> anyh
     let path = |setting: Setting| setting.path().context("there is no home directory: set `HOME`");
     let maven_file = path(Setting::Maven)?;
     let shown = folder.join("home");
-    let home = std::env::var_os("HOME").map(PathBuf::from).unwrap_or_default();
+    let home = std::env::var_os("HOME").map_or_default(PathBuf::from);
     // Some of the changed files have passwords.
     for own in [&shown, &folder.join("lists")] {
         fs::DirBuilder::new().mode(0o700).create(own).context("making a temporary directory")?;
@@ -120,7 +120,7 @@ fn prepare(gate: &Url, folder: &Path, scopes: &BTreeMap<String, String>) -> anyh
     fs::create_dir_all(&kept).with_context(|| format!("making `{}`", kept.display()))?;
     shadow(&maven_file, &shown.join(".m2"), |text| maven(text, gate))?;
     shadow(&path(Setting::Apt)?, &folder.join("apt"), |_| Ok(apt_settings(gate, &[])))?;
-    let own = std::env::var("APT_CONFIG").map(|path| format!("#include \"{path}\";\n")).unwrap_or_default();
+    let own = std::env::var("APT_CONFIG").map_or_default(|path| format!("#include \"{path}\";\n"));
     let lists = apt_lists(&folder.join("lists")).context("writing apt's source lists")?;
     let parts = format!("{own}Dir::Etc::parts \"{}\";\n{lists}", folder.join("apt").display());
     fs::write(folder.join("apt.conf"), parts).context("writing apt's settings")

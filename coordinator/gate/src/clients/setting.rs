@@ -170,7 +170,7 @@ impl Setting {
     /// All its files.
     pub(super) fn paths(self) -> Vec<PathBuf> {
         match self {
-            Self::AptLists => apt::settings().parent().map(apt::lists_in).unwrap_or_default(),
+            Self::AptLists => apt::settings().parent().map_or_default(apt::lists_in),
             _ => self.path().into_iter().collect(),
         }
     }
@@ -224,7 +224,7 @@ impl Setting {
         if self != Self::AptLists {
             return text;
         }
-        edit::with_tls(&text, &apt::settings().parent().map(apt::over_tls).unwrap_or_default())
+        edit::with_tls(&text, &apt::settings().parent().map_or_default(apt::over_tls))
     }
 
     /// The text of the file that leads its client to the gate. `pypi` is the public index, which uv writes into its locks.
@@ -257,7 +257,7 @@ impl Setting {
             Self::Cargo => cargo(text, gate)?,
             Self::Go => edit::line(text, |line| assigns(line, "GOPROXY"), &format!("GOPROXY={}", at("go"))),
             Self::Maven => maven(text, gate)?,
-            Self::Apt => apt_settings(gate, &apt::settings().parent().map(apt::addresses_in).unwrap_or_default()),
+            Self::Apt => apt_settings(gate, &apt::settings().parent().map_or_default(apt::addresses_in)),
             Self::AptLists => edit::without_tls(text),
         })
     }

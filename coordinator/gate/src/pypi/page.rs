@@ -77,15 +77,13 @@ impl Project {
     pub(super) fn html(&self) -> String {
         let mut text = "<!DOCTYPE html>\n<html><head><meta name=\"pypi:repository-version\" content=\"1.1\"></head><body>\n".to_owned();
         for file in self.files() {
-            let digest = file["hashes"]["sha256"].as_str().map(|hex| format!("#sha256={hex}")).unwrap_or_default();
+            let digest = file["hashes"]["sha256"].as_str().map_or_default(|hex| format!("#sha256={hex}"));
             let _ = write!(text, "<a href=\"{}{digest}\"", escaped(file["url"].as_str().unwrap_or_default()));
             for (attribute, member) in [("requires-python", "requires-python"), ("yanked", "yanked"), ("core-metadata", "core-metadata")] {
                 let value = match &file[member] {
                     Value::String(text) => text.clone(),
                     Value::Bool(true) => String::new(),
-                    Value::Object(hashes) => {
-                        hashes.get("sha256").and_then(Value::as_str).map(|hex| format!("sha256={hex}")).unwrap_or_default()
-                    }
+                    Value::Object(hashes) => hashes.get("sha256").and_then(Value::as_str).map_or_default(|hex| format!("sha256={hex}")),
                     _ => continue,
                 };
                 let _ = write!(text, " data-{attribute}=\"{}\"", escaped(&value));

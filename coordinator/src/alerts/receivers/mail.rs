@@ -62,7 +62,7 @@ impl Mail {
         let lines = lines(news, address);
         // Headers are ASCII. The body repeats the line with all of its characters.
         let subject: String = lines[0].chars().map(|c| if c.is_ascii() { c } else { '?' }).collect();
-        let from = self.from.as_ref().map(|from| format!("From: {from}\n")).unwrap_or_default();
+        let from = self.from.as_ref().map_or_default(|from| format!("From: {from}\n"));
         format!(
             "{from}To: {}\nSubject: {subject}\nAuto-Submitted: auto-generated\nMIME-Version: 1.0\n\
              Content-Type: text/plain; charset=utf-8\nContent-Transfer-Encoding: 8bit\n\n{}\n",

@@ -107,7 +107,7 @@ fn wait<T>(answer: impl Future<Output = T>) -> std::io::Result<T> {
 /// The registries in the addresses of npm's tarballs in a file, by package.
 fn registries_in(file: &Path) -> BTreeMap<String, BTreeSet<String>> {
     let bytes = quorate_projects::open(file).unwrap_or_default();
-    let text = decode(&bytes).map(|text| text.replace("%2f", "/").replace("%2F", "/").replace("%40", "@")).unwrap_or_default();
+    let text = decode(&bytes).map_or_default(|text| text.replace("%2f", "/").replace("%2F", "/").replace("%40", "@"));
     let mut registries = BTreeMap::<_, BTreeSet<_>>::new();
     for address in text.split(|c: char| c.is_whitespace() || "\"'".contains(c)).filter(|word| word.contains("://")) {
         let Some((package, _)) = address.split_once("/-/") else { continue };

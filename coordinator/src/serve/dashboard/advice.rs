@@ -1,6 +1,6 @@
 //! Renders what to do about a verdict, and says how long a hold lasts.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use quorate_proto::Timestamp;
 use quorate_report::advice::Step;
 use quorate_tally::Verdict;
@@ -8,7 +8,7 @@ use quorate_tally::Verdict;
 use super::words;
 
 /// Renders the section "What to do", or nothing if there are no steps.
-pub(super) fn render(steps: &[Step]) -> Markup {
+pub(super) fn render(steps: &[Step]) -> Html {
     html! {
         @if !steps.is_empty() {
             section aria-labelledby="advice" class="advice" {
@@ -26,7 +26,7 @@ pub(super) fn render(steps: &[Step]) -> Markup {
 }
 
 /// Renders the commands that connect a fresh installation to this network. Behind a proxy, the server does not know its own URL.
-pub(super) fn policy_setup() -> Markup {
+pub(super) fn policy_setup() -> Html {
     html! {
         p id="policy" { "If you have no policy yet, adopt that of this network. Replace " code { "URL" } " with this site's URL:" }
         pre tabindex="0" { code { "export QUORATE_SERVER=URL\nquorate trust init" } }

@@ -1,6 +1,6 @@
 //! Renders the advisories in force about a package or a file, whether or not anybody has rebuilt it.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use quorate_report::advice::{Decision, Search, suspected_backdoor};
 use quorate_tally::{Policy, State};
 
@@ -66,7 +66,7 @@ impl Advised {
         self.0.is_empty()
     }
 
-    pub(super) fn render(&self) -> Markup {
+    pub(super) fn render(&self) -> Html {
         let link = |one: &Bulletin| html! { a href={ "/" (one.page()) } { (words::plain(&one.subject(), 200)) } };
         html! {
             @if !self.is_empty() {
@@ -90,7 +90,7 @@ impl Advised {
     }
 
     /// Renders the page of a package or file without results.
-    pub(super) fn page(&self, subject: &str, builds: Option<&BuiltWith>) -> Markup {
+    pub(super) fn page(&self, subject: &str, builds: Option<&BuiltWith>) -> Html {
         html! {
             section class="lead" { h1 class="break" { (words::plain(subject, 200)) } }
             (self.render())
@@ -103,7 +103,7 @@ impl Advised {
 }
 
 /// Renders an advisory's reason, id and origin.
-pub(super) fn said(bulletin: &Bulletin) -> Markup {
+pub(super) fn said(bulletin: &Bulletin) -> Html {
     html! {
         strong { (words::plain(&bulletin.notice.reason, 500)) }
         span class="detail" {

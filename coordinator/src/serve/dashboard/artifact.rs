@@ -7,7 +7,7 @@ mod record;
 use std::sync::Arc;
 use std::time::SystemTime;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use quorate_proto::declaration::Declaration;
 use quorate_proto::result::{RebuildResult, Source, SourceKind};
 use quorate_proto::verified::VerifiedStatement;
@@ -54,7 +54,7 @@ impl ArtifactData {
         }
     }
 
-    pub(super) fn render(&self, site: &Site) -> Markup {
+    pub(super) fn render(&self, site: &Site) -> Html {
         let (name, version) = words::package(&self.artifact.slot.package);
         html! {
             nav class="crumbs" aria-label="Where you are" {
@@ -79,7 +79,7 @@ impl ArtifactData {
     }
 
     /// Renders the decision, the code to review, what to do, and then the evidence.
-    fn verdict(&self, view: &VerdictView, site: &Site) -> Markup {
+    fn verdict(&self, view: &VerdictView, site: &Site) -> Html {
         let verdict = &view.verdict;
         let results: Vec<_> = self.found.results.iter().map(|(_, _, result)| Arc::clone(result)).collect();
         let answer = Answer::of(&site.policy, verdict, &results);
@@ -111,7 +111,7 @@ impl ArtifactData {
     }
 
     /// Renders what is new about the release. Injected lines go before departures.
-    fn news(&self, verdict: &Verdict) -> Markup {
+    fn news(&self, verdict: &Verdict) -> Html {
         let record = html! { @if let Some(record) = self.track_record() { (record::render(record, &self.artifact.slot.package)) } };
         let members = html! {
             @if let Some((account, report)) = &self.account { (changes::render(account, report.as_ref())) }
@@ -142,7 +142,7 @@ impl ArtifactData {
     }
 
     /// Renders the declarations that the verdict depends on. Advisories stand in the banner.
-    fn declared(&self, verdict: &Verdict, site: &Site) -> Markup {
+    fn declared(&self, verdict: &Verdict, site: &Site) -> Html {
         let named = self.found.declarations.iter().filter(|one| verdict.declarations.contains(&one.digest()));
         html! {
             @for one in named.filter(|one| !matches!(one.declaration(), Declaration::Advisory(_))) {
@@ -155,7 +155,7 @@ impl ArtifactData {
         }
     }
 
-    fn vote_table(&self, verdict: &Verdict, decision: Decision) -> Markup {
+    fn vote_table(&self, verdict: &Verdict, decision: Decision) -> Html {
         html! {
             section aria-labelledby="votes" {
                 h2 id="votes" { "Votes" }
@@ -167,7 +167,7 @@ impl ArtifactData {
         }
     }
 
-    fn vote_row(&self, verdict: &Verdict, decision: Decision, vote: &Vote) -> Markup {
+    fn vote_row(&self, verdict: &Verdict, decision: Decision, vote: &Vote) -> Html {
         let (style, mark, says) = words::ballot_on(decision, &vote.ballot);
         let rests_on = self.result_of(vote);
         html! {
@@ -198,7 +198,7 @@ impl ArtifactData {
     }
 }
 
-fn banner(view: &VerdictView, summary: &Summary) -> Markup {
+fn banner(view: &VerdictView, summary: &Summary) -> Html {
     let Answer { decision, is_held } = summary.answer;
     let verdict = &view.verdict;
     let is_action = verdict.artifact.slot.package.is_action();
@@ -232,7 +232,7 @@ fn banner(view: &VerdictView, summary: &Summary) -> Markup {
     }
 }
 
-fn source(source: Option<&Source>) -> Markup {
+fn source(source: Option<&Source>) -> Html {
     html! {
         @if let Some(source) = source {
             span class="src" { (words::source_kind(source.kind)) }
@@ -249,7 +249,7 @@ fn source(source: Option<&Source>) -> Markup {
     }
 }
 
-fn toolchain(result: &RebuildResult) -> Markup {
+fn toolchain(result: &RebuildResult) -> Html {
     html! {
         @for tool in result.toolchain.iter().take(TOOLS_SHOWN) {
             span class="tool" { (words::plain(&tool.name, 40)) " " span class="ver" { (words::plain(&tool.version, 40)) } }

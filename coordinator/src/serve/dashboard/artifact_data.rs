@@ -51,7 +51,7 @@ impl ArtifactData {
         let checkpoint = String::from_utf8_lossy(&store.log().shown().note).into_owned();
         let account = view.as_ref().and_then(|view| account(store, &view.verdict, &found));
         let builds = view.as_ref().map_or(Ok(None), |view| BuiltWith::of_verdict(store, &view.verdict))?;
-        let recipes = view.as_ref().map(|view| recipes(store, &view.verdict, &found)).unwrap_or_default();
+        let recipes = view.as_ref().map_or_default(|view| recipes(store, &view.verdict, &found));
         Ok(Self { artifact, view, found, reports, account, recipes, builds, checkpoint })
     }
 

@@ -1,6 +1,6 @@
 //! Renders the choice between artifacts with the same digest in different slots, and other short lists of artifacts.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use quorate_proto::ArtifactId;
 use quorate_tally::Policy;
 
@@ -31,7 +31,7 @@ impl Chooser {
         Ok(Self { places: places?, more })
     }
 
-    pub(super) fn render(&self) -> Markup {
+    pub(super) fn render(&self) -> Html {
         html! {
             section class="lead" {
                 h1 { "This file was published more than once" }
@@ -42,7 +42,7 @@ impl Chooser {
     }
 
     /// Renders the artifacts alone.
-    pub(super) fn table(&self) -> Markup {
+    pub(super) fn table(&self) -> Html {
         html! {
             table class="list" {
                 (columns(&["Decision", "Package"], &[]))

@@ -5,7 +5,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use quorate_proto::Purl;
 use quorate_proto::declaration::{Declaration, VerifiedDeclaration};
 use quorate_proto::source_comparison::{FileList, VerifiedComparison};
@@ -84,7 +84,7 @@ impl Comparisons {
         self.releases.is_empty()
     }
 
-    pub(super) fn render(&self) -> Markup {
+    pub(super) fn render(&self) -> Html {
         html! {
             @if !self.is_empty() {
                 section aria-labelledby="comparisons" {
@@ -100,7 +100,7 @@ impl Comparisons {
         }
     }
 
-    fn table(&self) -> Markup {
+    fn table(&self) -> Html {
         html! {
             table class="list" {
                 (columns(&["Release", "File", "Comparison"], &[]))
@@ -129,7 +129,7 @@ impl ComparedFile {
     }
 
     /// Renders the answer of the quorum. One operator's flag is shown in its place, because it blocks a clean answer.
-    fn summary(&self) -> Markup {
+    fn summary(&self) -> Html {
         let verdict = &self.verdict;
         let objections = verdict.objections().count();
         html! {
@@ -145,7 +145,7 @@ impl ComparedFile {
         }
     }
 
-    fn render(&self) -> Markup {
+    fn render(&self) -> Html {
         let artifact = &self.verdict.artifact;
         html! {
             div class="group" {
@@ -176,14 +176,14 @@ fn version(release: &Purl) -> &str {
     release.version().unwrap_or_default()
 }
 
-fn release(files: &[ComparedFile]) -> Markup {
+fn release(files: &[ComparedFile]) -> Html {
     html! {
         @for file in files.iter().take(FILES_SHOWN) { (file.render()) }
         @if files.len() > FILES_SHOWN { p class="quiet" { "Only " (FILES_SHOWN) " of " (files.len()) " files are shown." } }
     }
 }
 
-fn badge(answer: ComparisonAnswer) -> Markup {
+fn badge(answer: ComparisonAnswer) -> Html {
     let (style, text) = match answer {
         ComparisonAnswer::Checked => ("v-absent", "code is in its commit"),
         ComparisonAnswer::Unchecked => ("v-failed", "some code not checked"),
@@ -192,7 +192,7 @@ fn badge(answer: ComparisonAnswer) -> Markup {
     html! { span class={ "badge " (style) } { (text) } }
 }
 
-fn row(operator: &str, log_index: u64, comparison: &VerifiedComparison) -> Markup {
+fn row(operator: &str, log_index: u64, comparison: &VerifiedComparison) -> Html {
     let findings = comparison.findings();
     html! {
         tr {
@@ -215,7 +215,7 @@ fn row(operator: &str, log_index: u64, comparison: &VerifiedComparison) -> Marku
     }
 }
 
-fn paths(status: &str, list: &FileList) -> Markup {
+fn paths(status: &str, list: &FileList) -> Html {
     html! {
         @if !list.is_empty() {
             span class="detail" {

@@ -1,13 +1,13 @@
 //! The page `/coverage`: for each registry, the share of new releases that were compared and rebuilt, and the delay.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use quorate_proto::PackageType;
 
 use super::layout::columns;
 use super::words;
 use crate::store::{Coverage, Covered, RegistryCoverage};
 
-pub(super) fn render(coverage: &Coverage, logs_comparisons: bool) -> Markup {
+pub(super) fn render(coverage: &Coverage, logs_comparisons: bool) -> Html {
     html! {
         section class="lead" {
             h1 { "How many new releases does the network check?" }
@@ -60,7 +60,7 @@ pub(super) fn render(coverage: &Coverage, logs_comparisons: bool) -> Markup {
     }
 }
 
-fn row(figures: &RegistryCoverage) -> Markup {
+fn row(figures: &RegistryCoverage) -> Html {
     html! {
         tr {
             td data-label="Registry" { strong { (figures.registry.osv_ecosystem()) } }
@@ -80,7 +80,7 @@ fn row(figures: &RegistryCoverage) -> Markup {
 }
 
 /// Renders a share. It is rounded down, so that 100% means every release.
-fn share(covered: &Covered, reported: u32) -> Markup {
+fn share(covered: &Covered, reported: u32) -> Html {
     let permille = u64::from(covered.releases) * 1000 / u64::from(reported.max(1));
     html! {
         strong { (permille / 10) "." (permille % 10) "%" }
@@ -88,7 +88,7 @@ fn share(covered: &Covered, reported: u32) -> Markup {
     }
 }
 
-fn delay(covered: &Covered) -> Markup {
+fn delay(covered: &Covered) -> Html {
     html! {
         @if let Some((median, p95)) = covered.median_delay_seconds.zip(covered.p95_delay_seconds) {
             "median " (duration(median)) span class="detail" { "95% within " (duration(p95)) }

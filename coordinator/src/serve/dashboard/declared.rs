@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use quorate_proto::declaration::{Advisory, Declaration, PackageVouch, Retraction, Revocation, VerifiedDeclaration};
 use quorate_proto::verified::VerifiedStatement;
 use quorate_proto::{Digest, OperatorId, Purl, PurlPattern, Timestamp};
@@ -69,7 +69,7 @@ impl Declared {
         self.rows.iter().any(|(_, one)| one.silences(result))
     }
 
-    pub(super) fn render(&self, policy: &Policy, now: Timestamp) -> Markup {
+    pub(super) fn render(&self, policy: &Policy, now: Timestamp) -> Html {
         html! {
             table class="list" {
                 (columns(&["Declaration", "About", "Reason", "By", "Signed (UTC)"], &[]))
@@ -105,7 +105,7 @@ impl Declared {
         }
     }
 
-    fn about(&self, said: &Declaration) -> Markup {
+    fn about(&self, said: &Declaration) -> Html {
         html! { @match said {
             Declaration::Advisory(Advisory { id, digest, package, .. }) => {
                 a href=(advisory_path(id)) { (words::plain(id, 64)) } ": "
@@ -141,7 +141,7 @@ pub(super) fn kind(said: &Declaration) -> &'static str {
 }
 
 /// Lists what a package vouch clears.
-pub(super) fn cleared(vouch: &PackageVouch) -> Markup {
+pub(super) fn cleared(vouch: &PackageVouch) -> Html {
     html! {
         @for (at, one) in vouch.members.iter().enumerate() { @if at > 0 { ", " } code { (words::plain(&one.member, 300)) } }
         @if let Some(address) = &vouch.repository { " the repository " code { (words::plain(address, 160)) } }
@@ -149,12 +149,12 @@ pub(super) fn cleared(vouch: &PackageVouch) -> Markup {
     }
 }
 
-fn file(digest: &Digest) -> Markup {
+fn file(digest: &Digest) -> Html {
     html! { a href={ "/artifact/" (digest) } title=(digest) { "file " code { (words::short(&digest.to_string())) "…" } } }
 }
 
 /// A pattern without a `*` names one package, which has a page.
-fn packages(pattern: &PurlPattern) -> Markup {
+fn packages(pattern: &PurlPattern) -> Html {
     let package: Option<Purl> = pattern.as_str().parse().ok().filter(|_| !pattern.as_str().contains('*'));
     html! {
         @match package {

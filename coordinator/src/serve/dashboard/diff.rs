@@ -1,6 +1,6 @@
 //! Renders unified diffs so that the lines of the published file are plus lines.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::words;
 
@@ -9,12 +9,12 @@ const LINES_SHOWN: usize = 120;
 pub(super) const LINE_CHARS: usize = 200;
 
 /// Renders a diff that leads to the published member.
-pub(super) fn to_published(text: &str) -> Markup {
+pub(super) fn to_published(text: &str) -> Html {
     render(&hunks(text).map(str::to_owned).collect::<Vec<_>>())
 }
 
 /// Renders a diff that leads from the published member to the rebuilt one, as reports of comparisons have it.
-pub(super) fn from_published(text: &str) -> Markup {
+pub(super) fn from_published(text: &str) -> Html {
     to_published(&quorate_normalize::reversed_diff(text))
 }
 
@@ -24,7 +24,7 @@ fn hunks(text: &str) -> impl Iterator<Item = &str> {
     text.lines().skip(if has_header { 2 } else { 0 }).take(LINES_SHOWN + 1)
 }
 
-fn render(lines: &[String]) -> Markup {
+fn render(lines: &[String]) -> Html {
     html! {
         details open {
             summary { "Lines that the published file adds (+) and lacks (−)" }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use quorate_normalize::compare::Detail;
 use quorate_proto::comparison::{Anomaly, Difference, PassUse};
 use quorate_proto::result::{DifferenceList, Outcome, RebuiltFile};
@@ -37,7 +37,7 @@ fn name_of(page: &ArtifactData, statement: &VerifiedStatement) -> String {
 }
 
 /// Renders the differences, in one group for each rebuilt file.
-pub(super) fn differences(page: &ArtifactData) -> Markup {
+pub(super) fn differences(page: &ArtifactData) -> Html {
     let mut groups: BTreeMap<String, Group<'_>> = BTreeMap::new();
     // A node's later result replaces its differences. That of an ordered build replaces none.
     let replaces = |later: &VerifiedStatement, one: &VerifiedStatement| {
@@ -68,7 +68,7 @@ pub(super) fn differences(page: &ArtifactData) -> Markup {
     }
 }
 
-fn render_group(page: &ArtifactData, group: &Group<'_>) -> Markup {
+fn render_group(page: &ArtifactData, group: &Group<'_>) -> Html {
     let shown = group.list.members.len();
     html! {
         article class="group" {
@@ -85,7 +85,7 @@ fn render_group(page: &ArtifactData, group: &Group<'_>) -> Markup {
     }
 }
 
-fn member(page: &ArtifactData, group: &Group<'_>, difference: &Difference) -> Markup {
+fn member(page: &ArtifactData, group: &Group<'_>, difference: &Difference) -> Html {
     let detail = group
         .list
         .report
@@ -119,7 +119,7 @@ fn is_shown_above(page: &ArtifactData, member: &str) -> bool {
 }
 
 /// Renders the anomalies, each once, with the operators that reported it.
-pub(super) fn anomalies(page: &ArtifactData) -> Markup {
+pub(super) fn anomalies(page: &ArtifactData) -> Html {
     let mut seen: BTreeMap<&Anomaly, Vec<String>> = BTreeMap::new();
     for statement in own(page) {
         for anomaly in &statement.result().anomalies {
@@ -148,7 +148,7 @@ pub(super) fn anomalies(page: &ArtifactData) -> Markup {
 }
 
 /// Renders the steps of the recipes that the operators have followed.
-pub(super) fn recipes(page: &ArtifactData) -> Markup {
+pub(super) fn recipes(page: &ArtifactData) -> Html {
     html! {
         @if !page.recipes.is_empty() {
             section aria-labelledby="recipes" {
@@ -163,7 +163,7 @@ pub(super) fn recipes(page: &ArtifactData) -> Markup {
 }
 
 /// Renders the passes that removed harmless differences.
-pub(super) fn passes(page: &ArtifactData) -> Markup {
+pub(super) fn passes(page: &ArtifactData) -> Html {
     let mut used: BTreeMap<&PassUse, usize> = BTreeMap::new();
     for statement in own(page) {
         if let Outcome::Equivalent { passes, .. } = &statement.result().outcome {

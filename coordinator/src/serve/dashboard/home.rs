@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use quorate_report::advice::Decision;
 use quorate_tally::{Policy, State};
 use serde::Deserialize;
@@ -85,9 +85,9 @@ impl Asked {
     }
 
     fn older(&self, before: u64) -> String {
-        let state = self.state.map(|state| format!("state={state}&")).unwrap_or_default();
+        let state = self.state.map_or_default(|state| format!("state={state}&"));
         let attention = if self.attention { "attention=true&" } else { "" };
-        let decision = self.decision.map(|decision| format!("decision={}&", decision.name())).unwrap_or_default();
+        let decision = self.decision.map_or_default(|decision| format!("decision={}&", decision.name()));
         format!("/?{decision}{state}{attention}before={before}")
     }
 
@@ -135,7 +135,7 @@ impl Home {
         })
     }
 
-    pub(super) fn render(&self, threshold: usize, operators: usize) -> Markup {
+    pub(super) fn render(&self, threshold: usize, operators: usize) -> Html {
         let artifacts: u64 = self.census.states.values().sum();
         html! {
             section class="lead" {
@@ -174,7 +174,7 @@ impl Home {
     }
 
     /// Renders a tile for each decision, and below them the totals by state.
-    fn counts(&self, files: u64) -> Markup {
+    fn counts(&self, files: u64) -> Html {
         let states = words::GRAVEST_FIRST.into_iter().filter_map(|state| Some((state, *self.census.states.get(&state)?)));
         html! {
             ul class="counts" aria-label="Files by decision" {
@@ -201,7 +201,7 @@ impl Home {
         }
     }
 
-    fn needs_attention(&self) -> Markup {
+    fn needs_attention(&self) -> Html {
         let flags = [("registry-split", self.census.registry_split), ("equivocation", self.census.equivocation)];
         html! {
             section class={ "attention" @if self.attention.is_empty() { " clear" } } aria-labelledby="attention" {
@@ -246,7 +246,7 @@ pub(super) fn needing_attention(store: &Store, limit: usize) -> Result<VerdictPa
 }
 
 /// Renders a list of verdicts.
-pub(super) fn table(verdicts: &[Listed]) -> Markup {
+pub(super) fn table(verdicts: &[Listed]) -> Html {
     html! {
         table class="list" {
             (columns(&["Decision", "Package", "Votes", "Since (UTC)", "Log entry"], &["Log entry"]))
@@ -256,11 +256,11 @@ pub(super) fn table(verdicts: &[Listed]) -> Markup {
 }
 
 /// Renders the reason why a file does not pass. Renders nothing for a file that passes.
-pub(super) fn why(listed: &Listed) -> Markup {
+pub(super) fn why(listed: &Listed) -> Html {
     html! { @if listed.answer.decision != Decision::Pass { span class="file" { (words::plain(&words::headline(&listed.view.verdict), 240)) } } }
 }
 
-fn row(listed: &Listed) -> Markup {
+fn row(listed: &Listed) -> Html {
     let view = &listed.view;
     let artifact = &view.verdict.artifact;
     let (name, version) = words::package(&artifact.slot.package);

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use quorate_proto::Timestamp;
 use quorate_report::advice::steps;
 use quorate_tally::{Policy, Severity, State};
@@ -105,7 +105,7 @@ impl Incidents {
         Ok(Self { advised, urgent, more: page.next.is_some(), declared: Declared::load(store, |_| true), drills, all_drills })
     }
 
-    pub(super) fn render(&self, policy: &Policy, now: Timestamp) -> Markup {
+    pub(super) fn render(&self, policy: &Policy, now: Timestamp) -> Html {
         let count: usize = self.urgent.values().map(|(count, _)| count).sum();
         html! {
             section class="lead" {
@@ -125,7 +125,7 @@ impl Incidents {
         }
     }
 
-    fn declarations(&self, policy: &Policy, now: Timestamp) -> Markup {
+    fn declarations(&self, policy: &Policy, now: Timestamp) -> Html {
         html! {
             section aria-labelledby="declared" {
                 h2 id="declared" { "Advisories, approvals and revocations" }
@@ -141,7 +141,7 @@ impl Incidents {
         }
     }
 
-    fn drills(&self) -> Markup {
+    fn drills(&self) -> Html {
         html! {
             section aria-labelledby="drills" {
                 h2 id="drills" { "Canary tests" }
@@ -158,7 +158,7 @@ impl Incidents {
     }
 }
 
-fn group(urgency: Urgency, count: usize, shown: &[Listed]) -> Markup {
+fn group(urgency: Urgency, count: usize, shown: &[Listed]) -> Html {
     let [heading, meaning] = urgency.words();
     let worst = shown.iter().max_by_key(|listed| listed.answer.decision);
     let decision = worst.map(|listed| listed.answer.decision);
@@ -177,7 +177,7 @@ fn group(urgency: Urgency, count: usize, shown: &[Listed]) -> Markup {
     }
 }
 
-fn drill_row(drill: &DrillView) -> Markup {
+fn drill_row(drill: &DrillView) -> Html {
     let status = match drill.status {
         Status::Kept | Status::Announced => "announced, still secret",
         Status::Opened => "revealed",

@@ -1,6 +1,6 @@
 //! Renders what a compromised input means: the releases that were built with it, and a file that it has changed.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::layout::package_path;
 use super::words;
@@ -12,7 +12,7 @@ const NAME_CHARS: usize = 300;
 const COMMAND_CHARS: usize = 2_000;
 
 /// Renders the releases that were built with a flagged package, or nothing if there are none.
-pub(super) fn built_with(builds: Option<&BuiltWith>) -> Markup {
+pub(super) fn built_with(builds: Option<&BuiltWith>) -> Html {
     html! {
         @if let Some(builds) = builds {
             section aria-labelledby="built-with" {
@@ -30,7 +30,7 @@ pub(super) fn built_with(builds: Option<&BuiltWith>) -> Markup {
 }
 
 /// Renders the warning about a tainted file, with the command that blocks it unless it is blocked already.
-pub(super) fn taint(taint: &Taint, is_blocked: bool) -> Markup {
+pub(super) fn taint(taint: &Taint, is_blocked: bool) -> Html {
     let without = taint.without.iter().map(String::as_str).collect::<Vec<_>>().join(", ");
     html! {
         section class="banner d-fail" aria-label="Tainted" {

@@ -1,6 +1,6 @@
 //! Renders the frame around every page, and the pieces that several pages use.
 
-use maud::{DOCTYPE, Markup, html};
+use maud::{DOCTYPE, Html, html};
 use quorate_proto::{ArtifactId, OperatorId, Purl, SignerId};
 use quorate_report::advice::Decision;
 use quorate_report::page;
@@ -33,7 +33,7 @@ pub(super) struct Frame<'a> {
 }
 
 impl Frame<'_> {
-    pub(super) fn render(&self, body: &Markup) -> Markup {
+    pub(super) fn render(&self, body: &Html) -> Html {
         html! {
             (DOCTYPE)
             html lang="en" {
@@ -67,7 +67,7 @@ impl Frame<'_> {
 }
 
 /// Renders a page with one message.
-pub(super) fn message(title: &str, text: &str) -> Markup {
+pub(super) fn message(title: &str, text: &str) -> Html {
     html! {
         section class="message" {
             h1 { (title) }
@@ -78,17 +78,17 @@ pub(super) fn message(title: &str, text: &str) -> Markup {
 }
 
 /// Renders a decision. It comes before the state, and is the only badge that can be green.
-pub(super) fn decision_badge(decision: Decision) -> Markup {
+pub(super) fn decision_badge(decision: Decision) -> Html {
     html! { span class={ "badge decision d-" (decision.name()) } { span class="mark" aria-hidden="true" { (words::mark(decision)) } (decision.word()) } }
 }
 
 /// Renders the name of a state, without colour.
-pub(super) fn state_name(state: State) -> Markup {
+pub(super) fn state_name(state: State) -> Html {
     html! { span class="state" title=(state.meaning()) { (state.name()) } }
 }
 
 /// Renders the first cell of a row: the decision, then the state, the severity and the warnings.
-pub(super) fn decision_cell(decision: Decision, verdict: &Verdict) -> Markup {
+pub(super) fn decision_cell(decision: Decision, verdict: &Verdict) -> Html {
     html! {
         td data-label="Decision" {
             (decision_badge(decision)) " " (state_name(verdict.state)) (departure_badge(verdict))
@@ -99,22 +99,22 @@ pub(super) fn decision_cell(decision: Decision, verdict: &Verdict) -> Markup {
 }
 
 /// Renders the first cell of a row about a file that has no verdict yet.
-pub(super) fn undecided_cell() -> Markup {
+pub(super) fn undecided_cell() -> Html {
     html! { td data-label="Decision" { (decision_badge(Decision::Hold)) " " span class="state" { "no verdict yet" } } }
 }
 
 /// Renders the head of a table. The columns named in `numeric` are aligned as numbers.
-pub(super) fn columns(names: &[&str], numeric: &[&str]) -> Markup {
+pub(super) fn columns(names: &[&str], numeric: &[&str]) -> Html {
     html! { thead { tr { @for name in names { th scope="col" class=[numeric.contains(name).then_some("num")] { (name) } } } } }
 }
 
 /// Renders a flag.
-pub(super) fn flag_badge(flag: Flag) -> Markup {
+pub(super) fn flag_badge(flag: Flag) -> Html {
     html! { span class="badge flag" title=(words::alarm(flag)) { span class="mark" aria-hidden="true" { "⚑" } (words::flag(flag)) } }
 }
 
 /// Renders the weight of a verdict's departure. Empty if there is none.
-pub(super) fn departure_badge(verdict: &Verdict) -> Markup {
+pub(super) fn departure_badge(verdict: &Verdict) -> Html {
     html! {
         @if let Some(weight) = words::departure(verdict).map(|departure| departure.weight) {
             " " span class={ "badge flag " (weight.name()) } title=(words::weight(weight)) { (words::signal(weight)) }
@@ -123,7 +123,7 @@ pub(super) fn departure_badge(verdict: &Verdict) -> Markup {
 }
 
 /// Renders one dot for each vote, and the votes in words.
-pub(super) fn votes(listed: &Listed) -> Markup {
+pub(super) fn votes(listed: &Listed) -> Html {
     html! {
         span class="votes" aria-hidden="true" {
             @for vote in listed.view.verdict.votes.iter().take(DOTS_SHOWN) {
@@ -135,13 +135,13 @@ pub(super) fn votes(listed: &Listed) -> Markup {
 }
 
 /// Renders the name that the policy has for a key, or else its first digits.
-pub(super) fn signer(policy: &Policy, key: SignerId) -> Markup {
+pub(super) fn signer(policy: &Policy, key: SignerId) -> Html {
     let name = policy.name_of_signer(&key);
     html! { @if name == key.to_string() { code title=(name) { (words::short(&name)) "…" } } @else { (words::plain(&name, 80)) } }
 }
 
 /// Renders the votes in words, and the source that the operators used.
-pub(super) fn tally(listed: &Listed) -> Markup {
+pub(super) fn tally(listed: &Listed) -> Html {
     html! {
         span class="tally" { (listed.view.verdict.vote_summary()) }
         @if let Some(sources) = &listed.sources { span class="detail" { "source: " (sources) } }

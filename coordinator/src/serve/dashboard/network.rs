@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use quorate_proto::{OperatorId, Timestamp};
 use quorate_tally::{Policy, State};
 use quorate_tlog::SignedNote;
@@ -66,7 +66,7 @@ impl Network {
         })
     }
 
-    pub(super) fn render(&self, now: Timestamp) -> Markup {
+    pub(super) fn render(&self, now: Timestamp) -> Html {
         html! {
             section class="lead" {
                 h1 { "Health of the network" }
@@ -85,7 +85,7 @@ impl Network {
         }
     }
 
-    fn log(&self) -> Markup {
+    fn log(&self) -> Html {
         let last = self.witnesses.iter().filter_map(|(_, time)| *time).max();
         html! {
             dl {
@@ -109,7 +109,7 @@ impl Network {
         }
     }
 
-    fn nodes(&self, now: Timestamp) -> Markup {
+    fn nodes(&self, now: Timestamp) -> Html {
         let is_heard = |last: Option<Timestamp>| last.is_some_and(|last| last.plus(SILENT_AFTER) >= now);
         let nodes: Vec<_> = self.nodes.iter().filter_map(|(_, _, node)| node.as_ref()).collect();
         let heard = nodes.iter().filter(|node| is_heard(node.last)).count();

@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use quorate_proto::verified::VerifiedStatement;
 use quorate_proto::{OperatorId, Timestamp};
 use quorate_report::advice::Decision;
@@ -87,7 +87,7 @@ impl Operator {
         }))
     }
 
-    pub(super) fn render(&self, policy: &Policy, now: Timestamp) -> Markup {
+    pub(super) fn render(&self, policy: &Policy, now: Timestamp) -> Html {
         html! {
             nav class="crumbs" aria-label="Where you are" { a href="/operators" { "Operators" } " / " (words::plain(&self.name, 64)) }
             section class="lead" {
@@ -115,7 +115,7 @@ impl Operator {
     }
 
     /// Renders what speaks for and against the operator.
-    fn record(&self) -> Markup {
+    fn record(&self) -> Html {
         let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
         for ResultRow { statement, .. } in &self.results {
             *counts.entry(words::outcome(statement.result()).2).or_default() += 1;
@@ -141,7 +141,7 @@ impl Operator {
         }
     }
 
-    fn dissents(&self) -> Markup {
+    fn dissents(&self) -> Html {
         html! {
             table class="list" {
                 (columns(&["Decision", "File", "This operator", "All votes"], &[]))
@@ -162,7 +162,7 @@ impl Operator {
         }
     }
 
-    fn nodes(&self) -> Markup {
+    fn nodes(&self) -> Html {
         html! {
             @if self.nodes.is_empty() { p class="quiet" { "No node of this operator has sent results yet." } } @else {
                 table class="list" {
@@ -184,7 +184,7 @@ impl Operator {
         }
     }
 
-    fn marks(&self) -> Markup {
+    fn marks(&self) -> Html {
         html! {
             ul class="names" { @for stored in self.marks.iter().take(MARKS_SHOWN) { li {
                 span class="badge flag" { "broken rule" } " " (stored.mark.kind.meaning()) ": "
@@ -195,7 +195,7 @@ impl Operator {
         }
     }
 
-    fn results(&self) -> Markup {
+    fn results(&self) -> Html {
         html! {
             @if self.results.is_empty() { p class="quiet" { "There are no rebuild attestations yet." } } @else {
                 table class="list" {

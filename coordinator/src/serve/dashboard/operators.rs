@@ -1,6 +1,6 @@
 //! Renders the list of operators, with their disagreements and broken rules.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use quorate_proto::{OperatorId, Timestamp};
 use quorate_tally::{Policy, Record};
 
@@ -46,7 +46,7 @@ impl Operators {
         Ok(Self { threshold: policy.threshold(), rows, all: policy.enrolled().len() })
     }
 
-    pub(super) fn render(&self) -> Markup {
+    pub(super) fn render(&self) -> Html {
         html! {
             section class="lead" {
                 h1 { "Operators" }
@@ -74,7 +74,7 @@ impl Row {
         !self.revokes && !self.has_two_histories() && self.marks == 0 && self.dissents == 0 && !self.record.is_follower()
     }
 
-    fn render(&self) -> Markup {
+    fn render(&self) -> Html {
         let last: Option<Timestamp> = self.nodes.iter().filter_map(|node| node.last).max();
         html! {
             tr {

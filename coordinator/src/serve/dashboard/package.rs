@@ -1,6 +1,6 @@
 //! Renders the page of a package, with a strip of the decisions about its releases, and that of one release, with its files.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use quorate_proto::ArtifactId;
 use quorate_report::advice::Decision;
 
@@ -22,7 +22,7 @@ impl Package {
         if version.is_empty() { name } else { format!("{name} {version}") }
     }
 
-    pub(super) fn render(&self, advised: &Advised, comparisons: &Comparisons, builds: Option<&BuiltWith>) -> Markup {
+    pub(super) fn render(&self, advised: &Advised, comparisons: &Comparisons, builds: Option<&BuiltWith>) -> Html {
         let (name, version) = words::package(&self.asked);
         let all = self.asked.without_version();
         // The verdicts of other releases are left out then, so that nobody takes them for this one's.
@@ -58,7 +58,7 @@ impl Package {
     }
 
     /// Renders the decision about the release that was asked for, or else about the newest one.
-    fn banner(&self, is_only_compared: bool) -> Markup {
+    fn banner(&self, is_only_compared: bool) -> Html {
         let version = words::package(&self.asked).1;
         let at = if version.is_empty() { (!self.releases.is_empty()).then_some(0) } else { self.chosen() };
         let decision = at.map_or(Decision::Hold, |at| self.decision(at));
@@ -87,7 +87,7 @@ impl Package {
     }
 
     /// Renders one link for each release, newest first.
-    fn strip(&self) -> Markup {
+    fn strip(&self) -> Html {
         html! {
             section aria-labelledby="releases" {
                 h2 id="releases" { "Releases" span class="by" { (words::number(self.releases.len() as u64)) ", newest first" } }
@@ -106,7 +106,7 @@ impl Package {
     }
 
     /// Renders the newest releases, each with its files and what changed.
-    fn table(&self) -> Markup {
+    fn table(&self) -> Html {
         html! {
             table class="list" {
                 (columns(&["Decision", "Release", "Files", "Changes since the previous release"], &[]))
@@ -139,7 +139,7 @@ impl Package {
     }
 
     /// Renders the files of the release that was asked for.
-    fn files(&self) -> Markup {
+    fn files(&self) -> Html {
         let all = self.chosen().map_or(0, |at| self.releases[at].files.len());
         html! {
             section aria-labelledby="files" {
@@ -160,7 +160,7 @@ impl Package {
     }
 }
 
-fn row(file: &ArtifactId, listed: Option<&Listed>) -> Markup {
+fn row(file: &ArtifactId, listed: Option<&Listed>) -> Html {
     let view = listed.map(|listed| &listed.view);
     html! {
         tr {

@@ -167,7 +167,7 @@ impl Package {
         for at in places {
             let before = self.facts(store, at + 1)?;
             let older = self.releases.get(at + 1);
-            let changes = older.map(|older| self.releases[at].changes_since(older, &facts, &before)).unwrap_or_default();
+            let changes = older.map_or_default(|older| self.releases[at].changes_since(older, &facts, &before));
             self.shown.push((at, changes));
             facts = before;
         }

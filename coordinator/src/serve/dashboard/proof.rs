@@ -1,6 +1,6 @@
 //! Renders the section "Proof": how to check a verdict without trusting this server.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::artifact_data::ArtifactData;
 use super::layout::slot_query;
@@ -8,7 +8,7 @@ use super::{advice, words};
 use crate::serve::site::Site;
 use crate::store::VerdictView;
 
-pub(super) fn render(page: &ArtifactData, view: &VerdictView, site: &Site) -> Markup {
+pub(super) fn render(page: &ArtifactData, view: &VerdictView, site: &Site) -> Html {
     let digest = page.artifact.digest;
     let slot = slot_query(&page.artifact);
     html! {

@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use quorate_proto::{ArtifactId, ArtifactSlot, Digest, Timestamp};
 use quorate_tally::{Flag, Policy};
 
@@ -67,7 +67,7 @@ impl Registries {
         Ok(Self { splits: splits.collect::<Result<_, _>>()?, more, files: store.census().states.values().sum() })
     }
 
-    pub(super) fn render(&self) -> Markup {
+    pub(super) fn render(&self) -> Html {
         html! {
             section class="lead" {
                 h1 { "Did registries show everybody the same file?" }
@@ -109,7 +109,7 @@ impl Split {
         Ok(Self { slot, flags, seen })
     }
 
-    fn render(&self) -> Markup {
+    fn render(&self) -> Html {
         let (name, version) = words::package(&self.slot.package);
         html! {
             section class="release" {

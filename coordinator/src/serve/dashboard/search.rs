@@ -1,6 +1,6 @@
 //! The page `/search`: finds packages and files by what people type.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use quorate_proto::{ArtifactId, Purl};
 use quorate_tally::Policy;
 use serde::Deserialize;
@@ -158,7 +158,7 @@ impl Search {
         Ok(())
     }
 
-    pub(super) fn render(&self) -> Markup {
+    pub(super) fn render(&self) -> Html {
         html! {
             section class="lead" {
                 h1 { (self.heading()) }
@@ -188,7 +188,7 @@ impl Search {
         }
     }
 
-    fn nearest(&self) -> Markup {
+    fn nearest(&self) -> Html {
         html! {
             @if self.similar.is_empty() {
                 p { "A package or file appears here after a node has compared or rebuilt it." }
@@ -229,7 +229,7 @@ fn similar(store: &Store, typed: &[Purl]) -> Result<Vec<Purl>, StoreError> {
     Ok(similar)
 }
 
-fn packages(packages: &[Purl]) -> Markup {
+fn packages(packages: &[Purl]) -> Html {
     html! {
         ul class="names" { @for package in packages {
             @let (name, version) = words::package(package);
@@ -238,7 +238,7 @@ fn packages(packages: &[Purl]) -> Markup {
     }
 }
 
-fn examples() -> Markup {
+fn examples() -> Html {
     html! {
         p { "Type one of these into the field above:" }
         dl { @for (text, meaning) in EXAMPLES { dt { code class="break" { (text) } } dd { (meaning) } } }

@@ -176,7 +176,7 @@ pub(super) fn ballot(ballot: &Ballot) -> (&'static str, &'static str, &'static s
 
 /// Returns how a result is shown: style, symbol, text.
 pub(super) fn outcome(result: &RebuildResult) -> (&'static str, &'static str, &'static str) {
-    let conclusion = result.account.as_ref().map(|account| account.conclusion).unwrap_or_default();
+    let conclusion = result.account.as_ref().map_or_default(|account| account.conclusion);
     match result.outcome {
         _ if conclusion.accuses() => ("differ", "≠", "Mismatch"),
         _ if !conclusion.admits_a_match() => ("failed", "○", "Not verified"),

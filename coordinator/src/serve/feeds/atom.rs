@@ -8,7 +8,7 @@ use std::sync::Arc;
 use axum::extract::{OriginalUri, Query, State};
 use axum::http::header;
 use axum::response::IntoResponse;
-use maud::{Markup, PreEscaped, html};
+use maud::{Html, html};
 use quorate_proto::Timestamp;
 use quorate_tally::{Severity, State as VerdictState};
 
@@ -56,10 +56,10 @@ pub(super) async fn feed(State(app): State<App>, OriginalUri(uri): OriginalUri, 
 }
 
 /// Renders the feed. Its links are relative to its own address, because the coordinator may not know under which one it is read.
-fn render(coordinator: &str, query: &str, alerts: &[News]) -> Markup {
+fn render(coordinator: &str, query: &str, alerts: &[News]) -> Html {
     let updated = alerts.iter().map(News::time).max().unwrap_or(Timestamp::from_unix_seconds(0));
     html! {
-        (PreEscaped("<?xml version=\"1.0\" encoding=\"utf-8\"?>\n"))
+        (Html::from_already_escaped_const("<?xml version=\"1.0\" encoding=\"utf-8\"?>\n"))
         feed xmlns="http://www.w3.org/2005/Atom" {
             id { (coordinator) ":alerts?" (query) }
             title { "Quorate alerts" }
@@ -73,7 +73,7 @@ fn render(coordinator: &str, query: &str, alerts: &[News]) -> Markup {
     }
 }
 
-fn entry(coordinator: &str, news: &News) -> Markup {
+fn entry(coordinator: &str, news: &News) -> Html {
     let lines = lines(news, None);
     let (id, state, alarm) = match news {
         News::Verdict(view, ..) | News::Warned(view, _) | News::Cleared(view, _) => {

@@ -130,7 +130,7 @@ impl Bucket {
             section.url.strip_prefix("s3://").filter(is_plain).ok_or_else(|| invalid("`url` must look like `s3://BUCKET/FOLDER`"))?;
         let (bucket, folder) = rest.split_once('/').unwrap_or((rest, ""));
         let store = section.client(bucket).map_err(|reason| invalid(&reason))?;
-        let place = format!("`{}`{}", section.url, section.endpoint.as_ref().map(|server| format!(" at `{server}`")).unwrap_or_default());
+        let place = format!("`{}`{}", section.url, section.endpoint.as_ref().map_or_default(|server| format!(" at `{server}`")));
         let cache = Arc::new(Cache::with_weighter(CACHE_FILES, CACHE_BYTES, BySize));
         let probe = format!("probes/{:02x}", lot % 256).into();
         let bucket = Self { store, folder: folder.into(), place: place.into(), probe, cache };
@@ -291,7 +291,7 @@ impl Bucket {
         let text = error.to_string();
         let code = text.split_once("<Code>").and_then(|(_, rest)| rest.split_once('<')).map(|(code, _)| code);
         let causes = std::iter::successors(Some(error as &dyn std::error::Error), |error| error.source());
-        let cause = code.map_or_else(|| causes.last().map(ToString::to_string).unwrap_or_default(), str::to_owned);
+        let cause = code.map_or_else(|| causes.last().map_or_default(ToString::to_string), str::to_owned);
         let advice = match error {
             Error::PermissionDenied { .. } | Error::Unauthenticated { .. } => {
                 "check `access_key_id`, `secret_key_file` and the key's rights"

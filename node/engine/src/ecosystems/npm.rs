@@ -90,7 +90,7 @@ impl Npm {
     /// Treats these files as if this machine had run `npm publish` on them.
     pub(crate) async fn assume_published(&mut self, files: Vec<Unpublished>) {
         let machine = if files.is_empty() { None } else { environment::machine().await.ok() };
-        self.reader.assume_published(files, machine.map(|machine| machine.tools).unwrap_or_default());
+        self.reader.assume_published(files, machine.map_or_default(|machine| machine.tools));
     }
 
     fn evidence<'a>(&self, release: &'a Release<Facts>, source: &'a Source) -> Evidence<'a> {

@@ -105,7 +105,7 @@ fn parts(inventory: &Inventory) -> BTreeMap<Part, String> {
     let part = |kind, name: &str, architecture: &str| Part { kind, name: name.to_owned(), architecture: architecture.to_owned() };
     let system = inventory.system.iter().map(|(name, value)| (part(PartKind::System, name, ""), value.clone()));
     let tools = inventory.tools.iter().map(|tool| {
-        let digest = tool.digest.map(|digest| format!(" ({digest})")).unwrap_or_default();
+        let digest = tool.digest.map_or_default(|digest| format!(" ({digest})"));
         (part(PartKind::Tool, &tool.name, ""), format!("{}{digest}", tool.version))
     });
     let packages = inventory.packages.iter().map(|p| (part(PartKind::Package, &p.name, &p.architecture), p.version.clone()));

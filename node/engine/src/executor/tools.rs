@@ -18,7 +18,7 @@ use super::toolchains::node::NodeTools;
 use super::toolchains::npm::Source;
 use super::toolchains::python::Interpreter;
 use super::toolchains::{cargo, go, python};
-use crate::build_dir::{BuildDir, BuildError, Failure, TOOLS};
+use crate::build_dir::{BuildDir, BuildError, Failure, SYSTEM_PATH, TOOLS};
 use crate::ecosystem::{Context, ToolchainUse, assist, tools_in_words};
 use crate::environment::Python;
 use crate::recipe::{Recipe, ToolName, ToolVersions, Variables};
@@ -165,7 +165,7 @@ impl Tools {
         let own = node.chain(self.cargo.iter().flat_map(|cargo| cargo.path.clone())).chain(self.jdk.iter().map(|jdk| jdk.home.join("bin")));
         let own: String = own.flat_map(|folder| [folder.to_string_lossy().into_owned(), ":".to_owned()]).collect();
         // A build image has a `PATH` of its own.
-        variables.extend((!own.is_empty()).then(|| ("PATH".to_owned(), format!("{TOOLS}/bin:{own}/usr/local/bin:/usr/bin:/bin"))));
+        variables.extend((!own.is_empty()).then(|| ("PATH".to_owned(), format!("{TOOLS}/bin:{own}{SYSTEM_PATH}"))));
         variables
     }
 

@@ -67,7 +67,7 @@ fn after_verified(own: Attested, dropped: &Attested) -> Attested {
 
 /// Records provenance in a finding, and whether the attested commit was built and gave another file.
 pub(super) fn with_provenance(mut attested: Attested, is_usual: bool, mut finding: Finding) -> Finding {
-    let conclusion = finding.account.as_ref().map(|account| account.conclusion).unwrap_or_default();
+    let conclusion = finding.account.as_ref().map_or_default(|account| account.conclusion);
     if let Some(commit) = attested.commit.as_deref().filter(|_| is_usual) {
         let is_source = finding.source.as_ref().is_some_and(|source| source.commit.as_deref() == Some(commit));
         let differs = is_source && matches!(finding.outcome, Outcome::Different { .. });

@@ -54,7 +54,7 @@ impl Engine {
 
 /// Reads the form of the published files from the archive's listing. An archive without a listing changes no file.
 fn published(archive: &[u8], name: &str) -> Published {
-    let listing = normal_form(archive, name, &Limits::default()).map(|form| form.listing).unwrap_or_default();
+    let listing = normal_form(archive, name, &Limits::default()).map_or_default(|form| form.listing);
     let mut published = Published::default();
     // SPEC normal-form: `TYPE EXECUTABLE SIZE SHA256 LINK NAME`, all in ASCII.
     for line in std::str::from_utf8(&listing).unwrap_or_default().lines() {

@@ -143,7 +143,7 @@ impl Trial {
     }
 
     pub(super) fn description(&self) -> String {
-        let commit = self.source.commit.as_deref().map(|commit| format!(" at {commit}")).unwrap_or_default();
+        let commit = self.source.commit.as_deref().map_or_default(|commit| format!(" at {commit}"));
         format!("{}{commit}", self.source.uri)
     }
 }

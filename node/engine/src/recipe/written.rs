@@ -120,7 +120,7 @@ impl WrittenRecipe {
             return Err("its `[output]` makes another kind of file than the published one".to_owned());
         }
         inferred.tools.extend(tools.into_iter().map(|(name, version)| (name, version.into_inner())));
-        inferred.env.extend(env.map(Spanned::into_inner).unwrap_or_default());
+        inferred.env.extend(env.map_or_default(Spanned::into_inner));
         Ok(Recipe {
             registry_as_of: registry_as_of.unwrap_or(inferred.registry_as_of),
             from_upload: from_upload.unwrap_or(inferred.from_upload),

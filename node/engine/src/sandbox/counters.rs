@@ -45,7 +45,9 @@ impl Counters {
         let lines: Vec<&str> = text.lines().collect();
         let value = |family: &str, name: &str| {
             lines
-                .chunks_exact(2)
+                .as_chunks::<2>()
+                .0
+                .iter()
                 .filter(|pair| pair[0].split_whitespace().next() == Some(family))
                 .flat_map(|pair| pair[0].split_whitespace().zip(pair[1].split_whitespace()))
                 .find(|(column, _)| *column == name)

@@ -119,7 +119,7 @@ impl<'a> Registries<'a> {
         let configured = self.sources.registries().remove(PackageType::Pypi.as_str());
         let indexes = pypi::default_index(configured.as_deref(), self.sources.interpreter()).await;
         let mut are_public = indexes.is_ok();
-        for index in indexes.map(|indexes| indexes.all().cloned().collect::<Vec<_>>()).unwrap_or_default() {
+        for index in indexes.map_or_default(|indexes| indexes.all().cloned().collect::<Vec<_>>()) {
             are_public &= self.serves_public(&address::with_slash(index)).await;
         }
         *self.python.insert(are_public)

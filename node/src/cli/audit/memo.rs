@@ -66,7 +66,7 @@ impl Memo {
 
     /// The files that the registry listed for a release.
     pub(super) fn names(&self, package: &Purl) -> Names {
-        self.packages().get(package).map(|kept| kept.names.clone()).unwrap_or_default()
+        self.packages().get(package).map_or_default(|kept| kept.names.clone())
     }
 
     /// Whether the list is recent. Files can be added to a release at any time.

@@ -127,7 +127,7 @@ fn account_lines(finding: &Finding, line: &mut impl FnMut(&str, String)) -> Vec<
     let Origins { source, rebuilt, packer, unchanged, unexplained } = account.members;
     line("members", format!("{source} from git, {rebuilt} rebuilt, {packer} metadata, {unchanged} unchanged, {unexplained} unexplained"));
     for change in &account.changes {
-        let field = change.field.as_ref().map(|field| format!(": {}", field.escape_debug())).unwrap_or_default();
+        let field = change.field.as_ref().map_or_default(|field| format!(": {}", field.escape_debug()));
         line("unexplained", format!("{:<15} {}{field}", change.effect.meaning(), change.member));
     }
     let report = finding

@@ -34,7 +34,7 @@ impl Args {
     pub(super) fn signers(&self) -> anyhow::Result<Signers> {
         let text = |path: &PathBuf| String::from_utf8(read(path)?).with_context(|| format!("`{}` is not in UTF-8", path.display()));
         let policy = |path| Policy::parse(&text(path)?).with_context(|| format!("reading the policy `{}`", path.display()));
-        let mut signers = self.policy.as_ref().map(policy).transpose()?.map(|policy| policy.signers()).unwrap_or_default();
+        let mut signers = self.policy.as_ref().map(policy).transpose()?.map_or_default(|policy| policy.signers());
         if !self.sigstore_root.is_empty() {
             signers.roots = self.sigstore_root.iter().map(text).collect::<Result<_, _>>()?;
         }

@@ -26,8 +26,8 @@ const MEMBERS_NAMED_MAX: usize = 3;
 /// One result as a line of text.
 pub(super) fn line(row: &Value, now: Timestamp) -> String {
     let seconds = row["wallSeconds"].as_f64().unwrap_or_default();
-    let weight = weight(row).map(|weight| format!(", {}", weight_in_words(weight))).unwrap_or_default();
-    let expected = row["expected"].as_str().map(|expected| format!(", expected {expected}")).unwrap_or_default();
+    let weight = weight(row).map_or_default(|weight| format!(", {}", weight_in_words(weight)));
+    let expected = row["expected"].as_str().map_or_default(|expected| format!(", expected {expected}"));
     clean(&format!("{:<12} {seconds:>6.1} s  {}  ({}{weight}{expected})", status(row, now), artifact(row), column(row)))
 }
 
@@ -54,7 +54,7 @@ pub(super) fn table(rows: &[Value], now: Timestamp) -> String {
         let _ = writeln!(text, "not as expected: {}", line(row, now));
     }
     for (row, headline) in rows.iter().filter_map(|row| Some((row, headline(row)?))) {
-        let weight = weight(row).map(|weight| format!(" ({})", weight_in_words(weight))).unwrap_or_default();
+        let weight = weight(row).map_or_default(|weight| format!(" ({})", weight_in_words(weight)));
         let _ = writeln!(text, "{}{weight}: {}: {}", status(row, now), artifact(row), sentence(&headline));
     }
     for (cause, rows) in causes(rows) {
@@ -215,7 +215,7 @@ fn cause(row: &Value) -> String {
         }
     }
     let words: String = words.chars().take(CAUSE_CHARS_MAX).collect();
-    let phase = row["phase"].as_str().map(|phase| format!(" in {phase}")).unwrap_or_default();
+    let phase = row["phase"].as_str().map_or_default(|phase| format!(" in {phase}"));
     format!("{}{phase}: {words}", text("result"))
 }
 

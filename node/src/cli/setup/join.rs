@@ -116,7 +116,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_key_counts_as_refused_only_if_the_coordinator_says_so_before_it_has_accepted_it() {
-        let _ = rustls::crypto::ring::default_provider().install_default();
+        let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
         for refusal in [&["400"], &["403"], &["409"]] {
             assert!(matches!(ask(refusal).await, Err(JoinError::Refused(_))), "{refusal:?}");
         }
@@ -129,7 +129,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_join_is_repeated_while_the_coordinator_is_unavailable() {
-        let _ = rustls::crypto::ring::default_provider().install_default();
+        let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
         let joined = ask(&["502", "503", "504", r#"200|{"policy":"p","mesh":[]}"#]).await.unwrap();
         assert_eq!(joined.policy, "p");
         assert!(matches!(ask(&["504", "403"]).await, Err(JoinError::Unclear(_))), "the first request may have enrolled the key");

@@ -84,7 +84,7 @@ impl Machine {
         }
         let mut page = round.page.take();
         round.window = page.as_mut().map(|page| self.polls.drop_repeats(page));
-        let (changes, found) = page.map(|page| (page.changes, page.found)).unwrap_or_default();
+        let (changes, found) = page.map_or_default(|page| (page.changes, page.found));
         for change in changes {
             let package = self.entry_for(&change.package);
             if self.is_watched(&package) {

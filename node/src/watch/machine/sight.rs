@@ -84,7 +84,7 @@ impl Machine {
         let last = self.sight.problem.as_ref();
         let passing = self.roster.problem().or(last.filter(|problem| problem.kind == Kind::Passing));
         passing.cloned().or_else(|| {
-            let example = last.map(|problem| format!(": {}", problem.words)).unwrap_or_default();
+            let example = last.map_or_default(|problem| format!(": {}", problem.words));
             let words = format!("the registry serves none of the packages; check its address, and the proxy before it{example}");
             (self.sight.is_blind() || self.lacks_whole_list()).then(|| Problem::new(last.map_or(Kind::Absent, |last| last.kind), words))
         })

@@ -24,7 +24,7 @@ async fn asked(files: Files, key: &Key) -> Result<Finding, RebuildError> {
 }
 
 fn words(error: &dyn std::error::Error) -> String {
-    let cause = error.source().map(words).unwrap_or_default();
+    let cause = error.source().map_or_default(words);
     format!("{error}: {cause}")
 }
 

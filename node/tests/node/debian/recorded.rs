@@ -67,7 +67,7 @@ fn demo() -> Binary {
 }
 
 fn http() -> Http {
-    let _ = rustls::crypto::ring::default_provider().install_default();
+    let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
     Http::new().unwrap()
 }
 

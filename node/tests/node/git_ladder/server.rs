@@ -98,11 +98,13 @@ impl Server {
 
 /// Makes a certificate for loopback, and writes it to a file for git.
 pub(crate) fn certificate(file: &Path) -> Arc<ServerConfig> {
-    let _ = rustls::crypto::ring::default_provider().install_default();
+    let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
     let made = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
     std::fs::write(file, made.cert.pem()).unwrap();
-    let key = PrivatePkcs8KeyDer::from(made.key_pair.serialize_der());
-    Arc::new(ServerConfig::builder().with_no_client_auth().with_single_cert(vec![made.cert.der().clone()], key.into()).unwrap())
+    let key = PrivatePkcs8KeyDer::from(made.signing_key.serialize_der());
+    let config = ServerConfig::builder_with_provider(Arc::new(rustls::crypto::aws_lc_rs::default_provider()));
+    let config = config.with_safe_default_protocol_versions().unwrap();
+    Arc::new(config.with_no_client_auth().with_single_cert(vec![made.cert.der().clone()], key.into()).unwrap())
 }
 
 fn answer(stream: &mut (impl Read + Write), root: &Path, manner: impl Fn(&Request) -> Manner) {

@@ -36,7 +36,7 @@ fn extension(number: u64, text: &str) -> rcgen::CustomExtension {
 
 /// Rebuilds a wheel with `x = 1`. The attested commit has `attested`, and a later one with the tag of the version has `x = 1`.
 async fn rebuilt(attested: &str) -> (Finding, String) {
-    let _ = rustls::crypto::ring::default_provider().install_default();
+    let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
     let (mut release, folder) = (honest::pypi(), tempfile::tempdir().unwrap());
     let repository = folder.path().join("example+demo");
     fs::create_dir(&repository).unwrap();

@@ -138,7 +138,7 @@ async fn cargo_updates(State(world): State<Shared>) -> Response {
         let world = world.lock().unwrap();
         let item = |(_, version, at): &(u64, String, Timestamp)| {
             let date = jiff::Timestamp::from_second(at.unix_seconds()).unwrap();
-            let date = jiff::fmt::rfc2822::to_string(&date.to_zoned(jiff::tz::TimeZone::UTC)).unwrap();
+            let date = jiff::fmt::rfc2822::to_string(&date.to_zoned_datetime(jiff::tz::TimeZone::UTC)).unwrap();
             format!(
                 "<item><title>t</title><link>http://registry.example/crates/watched-demo/{version}</link><pubDate>{date}</pubDate></item>"
             )

@@ -28,7 +28,7 @@ struct Scene {
 
 impl Scene {
     fn new(watch: WatchConfig) -> Self {
-        let _ = rustls::crypto::ring::default_provider().install_default();
+        let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
         let (dir, feeds) = (tempfile::tempdir().unwrap(), Feeds::start());
         let registries = WITH_FEED.map(|kind| (kind.as_str().to_owned(), feeds.registry(kind))).into();
         Self { queue: Queue::open(dir.path()).unwrap(), dir, feeds, places: Places { watch, registries, python: "python3".into() } }

@@ -68,7 +68,7 @@ pub(super) fn canonical(content: &[u8]) -> Option<Vec<u8>> {
 
 impl Package {
     fn full_name(&self) -> String {
-        let source = self.source.as_deref().map(|source| format!(" ({source})")).unwrap_or_default();
+        let source = self.source.as_deref().map_or_default(|source| format!(" ({source})"));
         format!("{} {}{source}", self.name, self.version)
     }
 }

@@ -125,8 +125,8 @@ fn canonical_rows(mut rows: Vec<Row>) -> Vec<u8> {
     rows.sort();
     let mut text = String::new();
     for Row { path, hash, size } in rows {
-        let hash = hash.map(|(name, value)| format!("{name}={value}")).unwrap_or_default();
-        let size = size.map(|size| size.to_string()).unwrap_or_default();
+        let hash = hash.map_or_default(|(name, value)| format!("{name}={value}"));
+        let size = size.map_or_default(|size| size.to_string());
         // Writing to a String cannot fail.
         let _ = writeln!(text, "\"{}\",\"{}\",{size}", path.replace('"', "\"\""), hash.replace('"', "\"\""));
     }

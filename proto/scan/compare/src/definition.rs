@@ -156,7 +156,8 @@ pub enum DefinitionFile {
 
 #[derive(Deserialize)]
 struct Versioned {
-    version: u64,
+    /// It is read as text, because some files have the number in quotes.
+    version: String,
 }
 
 #[derive(Deserialize)]
@@ -230,6 +231,7 @@ fn versioned(bytes: &[u8]) -> Result<(String, u64), String> {
     }
     let text = quorate_lockfile::decode_file(bytes).map_err(|error| error.to_string())?;
     let Versioned { version } = serde_saphyr::from_str(&text).map_err(|error| error.to_string())?;
+    let version = version.parse().map_err(|_| "version: write a whole number, such as 1")?;
     FORMAT.accept(version).map_err(|error| error.to_string())?;
     Ok((text, version))
 }
@@ -424,6 +426,13 @@ mod tests {
             assert!(parsed(overrides).is_err(), "{overrides}");
         }
         assert!(parsed("  - {set: toolchain.npm, to: 8.19.4, instead-of: 10.2.0}\n").is_ok());
+    }
+
+    #[test]
+    fn the_version_may_be_in_quotes() {
+        let with = |version| text("  - {set: source-date-epoch, to: '1'}\n").replace("version: 1", version);
+        assert!(Definition::parse(with("version: \"1\"").as_bytes()).is_ok());
+        assert_eq!(Definition::parse(with("version: one").as_bytes()).unwrap_err(), "version: write a whole number, such as 1");
     }
 
     #[test]

@@ -501,6 +501,6 @@ fn late_commit(inspection: &InspectedCommit, version: String) -> Miss {
         commit: inspection.commit.id.clone(),
         version,
         at: Timestamp::from_unix_seconds(inspection.commit.committed_at),
-        fit: inspection.fit.words().map(|words| format!(", and {words}")).unwrap_or_default(),
+        fit: inspection.fit.words().map_or_default(|words| format!(", and {words}")),
     }
 }

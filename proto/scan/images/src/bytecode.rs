@@ -80,7 +80,7 @@ fn compile(interpreter: &Path, tasks: &[Task<'_>], folder: &Path) -> io::Result<
     std::fs::write(&list, json!(rows.collect::<Vec<_>>()).to_string())?;
     let ended = quorate_programs::command(interpreter)
         .and_then(|mut python| python.args(["-I", "-S", "-c", COMPILE]).arg(list).stdin(Stdio::null()).stderr(Stdio::null()).output());
-    let (output, mut bodies) = (ended.map(|ended| ended.stdout).unwrap_or_default(), Vec::new());
+    let (output, mut bodies) = (ended.map_or_default(|ended| ended.stdout), Vec::new());
     let mut rest = &output[..];
     while let Some((length, more)) = rest.split_first_chunk()
         && let Some((body, more)) = more.split_at_checked(u32::from_le_bytes(*length) as usize)

@@ -212,7 +212,7 @@ impl<R: Read> Read for Metered<'_, R> {
         let count = self.inner.read(into)?;
         self.hash.update(&into[..count]);
         spend(&self.budget.bytes, count as u64, self.budget.limits.bytes, "bytes once unpacked").map_err(io::Error::other)?;
-        let left = self.allowed.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |left| left.checked_sub(count as u64));
+        let left = self.allowed.try_update(Ordering::Relaxed, Ordering::Relaxed, |left| left.checked_sub(count as u64));
         left.map_err(|_| io::Error::other(ImageError::TooLarge { what: "bytes in the headers of an entry", limit: HEADERS_BYTES_MAX }))?;
         Ok(count)
     }

@@ -191,7 +191,7 @@ impl Packages {
             Kind::Wheel { tags, .. } => {
                 format!("{:?} {tags:?}", self.sources.pypi.iter().flat_map(Indexes::all).map(Url::as_str).collect::<Vec<_>>())
             }
-            Kind::Npm { .. } => self.sources.npm.as_ref().map(Url::to_string).unwrap_or_default(),
+            Kind::Npm { .. } => self.sources.npm.as_ref().map_or_default(Url::to_string),
         };
         let key = format!("members-2-{}", Digest::of(format!("{} {place}", installed.package).as_bytes()).to_hex());
         if let Some(known) = self.cache.own_derived_bytes(&key).and_then(|bytes| serde_json::from_slice(&bytes).ok()) {

@@ -72,7 +72,7 @@ fn cuts(text: &str) -> Vec<Met> {
 
 /// The file of a release with this classifier and type.
 pub(crate) fn file(release: &Purl, classifier: Option<&str>, kind: Option<&str>) -> File {
-    let classifier = classifier.or((kind == Some("test-jar")).then_some("tests")).map(|it| format!("-{it}")).unwrap_or_default();
+    let classifier = classifier.or((kind == Some("test-jar")).then_some("tests")).map_or_default(|it| format!("-{it}"));
     let extension = kind.filter(|kind| !JARS.contains(kind)).unwrap_or("jar");
     File { name: Some(format!("{}-{}{classifier}.{extension}", release.name(), release.version().unwrap_or_default())), sha256: None }
 }

@@ -154,7 +154,7 @@ impl<'a> Coverage<'a> {
 
     /// Lists the requirements files that may cover the manifest at `path`.
     pub(crate) fn requirements_files_of(&self, path: &Path) -> impl Iterator<Item = &Path> {
-        let locks = self.project_of(path).map(|nearest| self.locks_for(path, nearest)).unwrap_or_default();
+        let locks = self.project_of(path).map_or_default(|nearest| self.locks_for(path, nearest));
         locks.into_iter().map(|lock| lock.file.path.as_path()).filter(|lock| is_of_pip(lock))
     }
 

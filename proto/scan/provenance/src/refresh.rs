@@ -109,8 +109,8 @@ impl Roots {
 fn describe(part: &serde_json::Value) -> String {
     let name = part["uri"].as_str().or(part["baseUrl"].as_str()).unwrap_or("without a name");
     let validity = part.get("validFor").unwrap_or(&part["publicKey"]["validFor"]);
-    let [from, until] = [("start", "from"), ("end", "until")]
-        .map(|(key, word)| validity[key].as_str().map(|time| format!(" {word} {time}")).unwrap_or_default());
+    let [from, until] =
+        [("start", "from"), ("end", "until")].map(|(key, word)| validity[key].as_str().map_or_default(|time| format!(" {word} {time}")));
     format!("{name}{from}{until} ({})", quorate_proto::Digest::of(part.to_string().as_bytes()))
 }
 

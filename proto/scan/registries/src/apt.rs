@@ -53,7 +53,7 @@ pub fn settings() -> PathBuf {
 /// What `apt-config` prints. It is empty on a machine without apt.
 fn apt_config(args: &[&str]) -> String {
     let asked = quorate_programs::command("apt-config").and_then(|mut command| command.args(args).output());
-    asked.map(|output| String::from_utf8_lossy(&output.stdout).into_owned()).unwrap_or_default()
+    asked.map_or_default(|output| String::from_utf8_lossy(&output.stdout).into_owned())
 }
 
 /// The first archive in apt's lists that is signed with Debian's keys, else the first that names no keys and looks like Debian's.
@@ -113,7 +113,7 @@ pub fn over_tls(apt_folder: &Path) -> Vec<Url> {
 /// The certificate authorities that apt's settings name for its archives, by host.
 pub(crate) fn authorities() -> BTreeMap<String, PathBuf> {
     let dump = apt_config(&["dump", "Acquire::https"]);
-    let archives = settings().parent().map(addresses_in).unwrap_or_default();
+    let archives = settings().parent().map_or_default(addresses_in);
     let hosts = archives.iter().filter(|url| url.scheme() == "https").filter_map(Url::host_str);
     hosts.filter_map(|host| Some((host.to_owned(), authority_in(&dump, host)?))).collect()
 }
@@ -231,7 +231,7 @@ mod tests {
         let found = |list: &str| {
             let dir = tempfile::tempdir().unwrap();
             fs::write(dir.path().join("sources.list"), list).unwrap();
-            [mirror_in(dir.path()), security_in(dir.path())].map(|url| url.map(String::from).unwrap_or_default())
+            [mirror_in(dir.path()), security_in(dir.path())].map(|url| url.map_or_default(String::from))
         };
         let others = "deb http://u.example/ubuntu jammy main\ndeb http://u.example/ubuntu jammy-security main\ndeb http://v.example/deb stable main\n";
         assert_eq!(found(others), ["", ""]);

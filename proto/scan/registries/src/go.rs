@@ -62,7 +62,7 @@ async fn variables<const N: usize>(names: [&str; N]) -> [String; N] {
     if let Some(values) = asked.and_then(|text| text.lines().map(str::to_owned).collect::<Vec<_>>().try_into().ok()) {
         return values;
     }
-    let file = config_directory().map(|directory| text_of(directory.join("go/env"))).unwrap_or_default();
+    let file = config_directory().map_or_default(|directory| text_of(directory.join("go/env")));
     names.map(|name| std::env::var(name).ok().or_else(|| assigned(&file, name).map(str::to_owned)).unwrap_or_default())
 }
 

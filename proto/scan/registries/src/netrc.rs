@@ -8,7 +8,7 @@ use crate::{home, text_of};
 /// The passwords in the file `.netrc` of the home folder, or in the one that `NETRC` names.
 pub(crate) fn secrets() -> Vec<Secret> {
     let path = std::env::var_os("NETRC").map(PathBuf::from).or_else(default_file);
-    in_netrc(&path.map(text_of).unwrap_or_default(), None)
+    in_netrc(&path.map_or_default(text_of), None)
 }
 
 /// On Windows, clients also accept the name `_netrc`.

@@ -252,7 +252,7 @@ impl UvIndex {
 
 fn in_uv(text: &str) -> Configured {
     let config: UvConfig = toml::from_str(text).unwrap_or_default();
-    let pip = config.pip.map(|pip| *pip).unwrap_or_default();
+    let pip = config.pip.map_or_default(|pip| *pip);
     let (default, more): (Vec<_>, Vec<_>) = config.index.into_iter().filter(|index| !index.explicit).partition(|index| index.default);
     let main = default.into_iter().next().map(UvIndex::address).or(config.index_url).or(pip.index_url);
     let extra = more.into_iter().map(UvIndex::address).chain(config.extra_index_url).chain(pip.extra_index_url);

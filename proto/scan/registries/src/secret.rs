@@ -95,7 +95,7 @@ impl Secret {
 }
 
 fn of_clients() -> Vec<Secret> {
-    let apt = crate::platform::unix_path("/etc/apt").map(apt::secrets).unwrap_or_default();
+    let apt = crate::platform::unix_path("/etc/apt").map_or_default(apt::secrets);
     [netrc::secrets(), npm::secrets(), cargo::secrets(), apt].concat()
 }
 

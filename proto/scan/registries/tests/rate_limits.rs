@@ -42,7 +42,7 @@ fn serve(head: fn(usize) -> &'static str) -> (String, Arc<Counts>) {
 
 /// Requests `pages` different pages, 32 at a time, and returns the errors.
 async fn errors(registry: &str, pages: usize) -> Vec<RegistryError> {
-    let _ = rustls::crypto::ring::default_provider().install_default();
+    let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
     interactive::enable();
     let http = Http::new().unwrap();
     let mut workers = JoinSet::new();

@@ -78,7 +78,7 @@ impl ReferenceFinding {
 
     /// Returns the message and the replacement, for the formats that have one line for each finding.
     pub(crate) fn line(&self) -> String {
-        let replacement = self.replacement.as_ref().map(|line| format!(" Pin it with: {line}")).unwrap_or_default();
+        let replacement = self.replacement.as_ref().map_or_default(|line| format!(" Pin it with: {line}"));
         self.message.for_terminal() + &replacement
     }
 }

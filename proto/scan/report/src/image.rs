@@ -79,7 +79,7 @@ impl ImageSummary {
     /// `shop/Pod/web-x2 (ReplicaSet/web), container app; and 3 more`. Empty if it runs nowhere.
     pub fn places(&self) -> String {
         let place = |Workload { namespace, object, owner, container }: &Workload| {
-            format!("{namespace}/{object}{}, container {container}", owner.as_ref().map(|owner| format!(" ({owner})")).unwrap_or_default())
+            format!("{namespace}/{object}{}, container {container}", owner.as_ref().map_or_default(|owner| format!(" ({owner})")))
         };
         let more = self.workloads.len().checked_sub(WORKLOADS_SHOWN_MAX).filter(|more| *more > 0).map(|more| format!("and {more} more"));
         self.workloads.iter().take(WORKLOADS_SHOWN_MAX).map(place).chain(more).collect::<Vec<_>>().join("; ")

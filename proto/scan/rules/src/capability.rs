@@ -137,7 +137,7 @@ fn patterns_for(path: &str) -> Option<Patterns> {
 
 /// Like [`used_by`], but for a file in any directory and with any name.
 pub(crate) fn patterns_in(path: &str, content: &[u8]) -> BTreeMap<Capability, &'static str> {
-    patterns_for(path).map(|patterns| matches(patterns, path, content)).unwrap_or_default()
+    patterns_for(path).map_or_default(|patterns| matches(patterns, path, content))
 }
 
 /// Returns the capabilities of a file that a GitHub Action runs. Its shell scripts count too, while those of a package rarely run.

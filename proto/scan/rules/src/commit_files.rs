@@ -202,7 +202,7 @@ impl CommitFiles {
         let is_rewritten = |file: &&PackageFile| matches!(file.role, Role::Manifest(_)) && self.originals.contains_key(&file.path);
         let mut found = BTreeSet::new();
         for manifest in published.members.iter().filter(is_rewritten) {
-            let keys = self.declarations(packaging).map(|parsed| parsed.unknown_settings(published, manifest)).unwrap_or_default();
+            let keys = self.declarations(packaging).map_or_default(|parsed| parsed.unknown_settings(published, manifest));
             found.extend(keys.iter().map(|key| format!("{key} in {}", manifest.path)));
         }
         found

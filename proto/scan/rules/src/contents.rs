@@ -287,7 +287,7 @@ impl Contents {
         let member = |packed: ArchiveMember| {
             let parts: Vec<_> = packed.name.split('/').filter(|part| !matches!(*part, "" | ".")).collect();
             let path = parts[usize::from(has_top_folder && parts.len() > 1)..].join("/");
-            let mut blobs = packed.content.as_deref().map(|content| ids_of(content, packed.digest).all()).unwrap_or_default();
+            let mut blobs = packed.content.as_deref().map_or_default(|content| ids_of(content, packed.digest).all());
             blobs.extend(packed.content.iter().flat_map(|content| blobs_of_wheel_script(&path, content)));
             let stamped = packed.content.as_deref().filter(|content| memchr::memmem::find(content, version.as_bytes()).is_some());
             let text = stamped.and_then(|content| std::str::from_utf8(content).ok());

@@ -174,7 +174,7 @@ impl<'a> Differences<'a> {
         let other_bundles = other_bundles(published, &made);
         let mut members = BTreeMap::new();
         for (place, member) in published.members.iter().enumerate() {
-            let open = open.get(&(&*member.packed.name, member.packed.digest)).map(Vec::as_slice).unwrap_or_default();
+            let open = open.get(&(&*member.packed.name, member.packed.digest)).map_or_default(Vec::as_slice);
             if let Role::Manifest(fields) = &member.role {
                 for (field, one) in fields.iter().filter_map(|field| Some((field, open.iter().find(|one| one.is_about(field))?))) {
                     let weight = if one.is_generated { self.of_term(field, &usual_terms) } else { DifferenceWeight::New };

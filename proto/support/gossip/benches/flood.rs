@@ -128,7 +128,7 @@ async fn attack(address: &Multiaddr) {
     let attackers = (0..ATTACKERS).map(|number| {
         let address = address.clone();
         tokio::spawn(async move {
-            for life in 0_u64.. {
+            for life in 0..u64::MAX {
                 flood(address.clone(), number, life).await;
                 tokio::time::sleep(Duration::from_millis(100)).await;
             }

@@ -1,5 +1,7 @@
 //! The libp2p behaviours of one peer, and the swarm that runs them over QUIC and TCP.
 
+#![expect(unreachable_code, reason = "the derived `NetworkBehaviour` passes on events of behaviours that have none")]
+
 use std::time::Duration;
 
 use libp2p::dns::{ResolverConfig, ResolverOpts};

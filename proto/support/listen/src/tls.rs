@@ -35,7 +35,7 @@ impl Tls {
         let chain = chain.map_err(|error| failed(certificate, "certificates", error))?;
         let secret = read_pem(key).and_then(|text| PrivateKeyDer::from_pem_slice(text.as_bytes()));
         let secret = secret.map_err(|error| failed(key, "a key", error))?;
-        let builder = ServerConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()));
+        let builder = ServerConfig::builder_with_provider(Arc::new(rustls::crypto::aws_lc_rs::default_provider()));
         let config = builder.with_safe_default_protocol_versions().and_then(|it| it.with_no_client_auth().with_single_cert(chain, secret));
         let mut config = config.map_err(|error| {
             io::Error::other(format!(

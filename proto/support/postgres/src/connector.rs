@@ -83,7 +83,7 @@ fn load(address: &Address, password_file: Option<&Path>) -> Result<(Config, Make
 }
 
 fn tls(address: &Address) -> Result<ClientConfig, String> {
-    let (options, provider) = (&address.tls, Arc::new(rustls::crypto::ring::default_provider()));
+    let (options, provider) = (&address.tls, Arc::new(rustls::crypto::aws_lc_rs::default_provider()));
     let (roots, algorithms) = (roots(address)?, provider.signature_verification_algorithms);
     let builder = ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions().map_err(|error| error.to_string())?;
     // The system's authorities give everybody a certificate, so with them the name always counts.

@@ -47,8 +47,8 @@ pub(super) fn play(seed: u64, nodes: usize) -> Report {
     let policy = quorate_tests::policy(THRESHOLD, world.nodes.iter().map(|node| &node.member));
     world.share(Policy::parse(&policy).expect("the test harness writes valid policies"), Digest::of(&seed.to_be_bytes()));
     let end = TASK_EVERY * TASKS + STEP_IN * (nodes.ilog2() + 1);
-    for node in 0..THRESHOLD {
-        world.nodes[node].method = Method::AlwaysAgree;
+    for node in &mut world.nodes[..THRESHOLD] {
+        node.method = Method::AlwaysAgree;
     }
     for node in (THRESHOLD..nodes).take(nodes / 4) {
         world.schedule(Duration::from_secs(1), WorldEvent::Stop(node, end * 2));

@@ -130,7 +130,7 @@ impl Resolved {
 
     fn gap(&mut self, what: &str, mut which: impl Iterator<Item = String>) {
         let shown: Vec<_> = which.by_ref().take(SHOWN_MAX).map(|one| plain(&one)).collect();
-        let more = Some(which.count()).filter(|more| *more > 0).map(|more| format!(", and {more} more")).unwrap_or_default();
+        let more = Some(which.count()).filter(|more| *more > 0).map_or_default(|more| format!(", and {more} more"));
         self.gaps.extend((!shown.is_empty()).then(|| format!("{what}: {}{more}", shown.join(", "))));
     }
 }

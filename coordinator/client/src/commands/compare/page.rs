@@ -1,6 +1,6 @@
 //! Prints a comparison as a self-contained web page. It has no scripts, loads nothing, and escapes all foreign text.
 
-use maud::{DOCTYPE, Markup, html};
+use maud::{DOCTYPE, Html, html};
 use quorate_normalize::SideForm;
 use quorate_proto::comparison::{Level, Risk};
 use quorate_report::page;
@@ -60,7 +60,7 @@ pub(super) fn html(report: &Report<'_>) -> String {
     page.into_string() + "\n"
 }
 
-fn verdict(report: &Report<'_>) -> Markup {
+fn verdict(report: &Report<'_>) -> Html {
     let level = report.comparison.level;
     let is_different = level == Level::Different;
     html! {
@@ -78,7 +78,7 @@ fn verdict(report: &Report<'_>) -> Markup {
     }
 }
 
-fn sides(report: &Report<'_>) -> Markup {
+fn sides(report: &Report<'_>) -> Html {
     let [a, b] = report.names;
     html! {
         section.sides {
@@ -99,7 +99,7 @@ fn sides(report: &Report<'_>) -> Markup {
     }
 }
 
-fn side(letter: &str, name: &str, form: &SideForm) -> Markup {
+fn side(letter: &str, name: &str, form: &SideForm) -> Html {
     html! {
         article {
             h2 { span.letter { (letter) } span.break { (plain(name)) } }
@@ -118,7 +118,7 @@ fn side(letter: &str, name: &str, form: &SideForm) -> Markup {
     }
 }
 
-fn faults(faults: &[Fault<'_>]) -> Markup {
+fn faults(faults: &[Fault<'_>]) -> Html {
     html! {
         @if !faults.is_empty() {
             section.faults {
@@ -142,7 +142,7 @@ fn faults(faults: &[Fault<'_>]) -> Markup {
     }
 }
 
-fn changed(survey: &Survey<'_>) -> Markup {
+fn changed(survey: &Survey<'_>) -> Html {
     html! {
         @if let Some(opaque) = survey.opaque {
             section {
@@ -165,7 +165,7 @@ fn changed(survey: &Survey<'_>) -> Markup {
     }
 }
 
-fn group(title: &str, file: &str, entries: &[Entry<'_>], may_open: bool) -> Markup {
+fn group(title: &str, file: &str, entries: &[Entry<'_>], may_open: bool) -> Html {
     let files = entries.iter().map(|entry| entry.files().count().max(1)).sum();
     // One limit for all folders of the group keeps the page small, however the members are spread.
     let mut left = MEMBERS_MAX;
@@ -190,7 +190,7 @@ fn group(title: &str, file: &str, entries: &[Entry<'_>], may_open: bool) -> Mark
 }
 
 /// A folder that can be unfolded.
-fn folder(entry: &Entry<'_>, left: &mut usize) -> Markup {
+fn folder(entry: &Entry<'_>, left: &mut usize) -> Html {
     let all = entry.files().count();
     let shown = all.min(*left);
     *left -= shown;
@@ -213,7 +213,7 @@ fn folder(entry: &Entry<'_>, left: &mut usize) -> Markup {
     }
 }
 
-fn item(item: &Item<'_>, name: &str, lines: Lines) -> Markup {
+fn item(item: &Item<'_>, name: &str, lines: Lines) -> Html {
     let head = html! {
         code.break { (plain(name)) }
         span.kind.(item.kind.word()) { (item.kind.word()) }
@@ -232,7 +232,7 @@ fn item(item: &Item<'_>, name: &str, lines: Lines) -> Markup {
     }
 }
 
-pub(crate) fn diff_block(diff: &str) -> Markup {
+pub(crate) fn diff_block(diff: &str) -> Html {
     let count = words::diff_lines(diff).count();
     html! {
         pre.diff tabindex="0" {
@@ -250,7 +250,7 @@ pub(crate) fn diff_block(diff: &str) -> Markup {
     }
 }
 
-fn passes(report: &Report<'_>) -> Markup {
+fn passes(report: &Report<'_>) -> Html {
     let mut passes: Vec<_> = report.comparison.passes.iter().collect();
     passes.sort_by_key(|pass| std::cmp::Reverse(pass.risk));
     let risks: Vec<Risk> =
@@ -284,10 +284,10 @@ fn passes(report: &Report<'_>) -> Markup {
     }
 }
 
-fn number(count: usize) -> Markup {
+fn number(count: usize) -> Html {
     html! { span.number { (count) } }
 }
 
-fn rest(all: usize, shown: usize) -> Markup {
+fn rest(all: usize, shown: usize) -> Html {
     html! { @if all > shown { li { p.detail { "and " (all - shown) " more: " code { "--format json" } " has them all" } } } }
 }

@@ -106,7 +106,7 @@ pub(super) fn findings(explanation: &Explanation<'_>, paint: Paint) -> String {
         + &departures(&explanation.departures, &explanation.assessment.verdict.artifact.slot.package, paint)
         + &changes(&explanation.changes, &explanation.differences, paint)
         + &differences(explanation, paint)
-        + &explanation.people.as_ref().map(|shared| people(shared, paint)).unwrap_or_default()
+        + &explanation.people.as_ref().map_or_default(|shared| people(shared, paint))
 }
 
 fn departures(departures: &[SharedDeparture<'_>], package: &Purl, paint: Paint) -> String {

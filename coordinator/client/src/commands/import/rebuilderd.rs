@@ -114,7 +114,7 @@ async fn list(service: &Server, wanted: Option<&Purl>) -> anyhow::Result<Vec<Pac
             url.query_pairs_mut().append_pair("name", purl.name()).extend_pairs(architecture);
         }
         let page: Option<Page> = service.json(url, PAGE_BYTES_MAX).await.context("listing the packages of the rebuilderd")?;
-        let records = page.map(|page| page.records).unwrap_or_default();
+        let records = page.map_or_default(|page| page.records);
         let last = records.last().map(|package| package.id);
         // A server that repeats its pages would keep us here for ever. The numbers need not grow: coordinators sort by name.
         let is_last = records.len() < PAGE || !read.insert(last);

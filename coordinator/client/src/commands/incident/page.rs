@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use maud::{DOCTYPE, Markup, html};
+use maud::{DOCTYPE, Html, html};
 use quorate_report::page;
 use quorate_report::text::{count, plain};
 
@@ -44,7 +44,7 @@ pub(super) fn html(report: &Report<'_>, proven: &BTreeSet<String>) -> String {
     page.into_string() + "\n"
 }
 
-fn head(report: &Report<'_>, name: &str) -> Markup {
+fn head(report: &Report<'_>, name: &str) -> Html {
     let now = report.count();
     // Only a complete list can show that nothing is left.
     let tone = match report.exit() {
@@ -69,7 +69,7 @@ fn head(report: &Report<'_>, name: &str) -> Markup {
 }
 
 /// Shows how the list has changed. An answer that repeats the previous one gets no row.
-fn timeline(answers: &[Count]) -> Markup {
+fn timeline(answers: &[Count]) -> Html {
     let changes = answers.chunk_by(|a, b| (a.condemned, a.open, a.cleared) == (b.condemned, b.open, b.cleared)).map(|equal| &equal[0]);
     let most = answers.iter().map(Count::all).max().unwrap_or_default().max(1);
     let width = |number: usize| format!("width:{}%", number * 100 / most);
@@ -99,7 +99,7 @@ fn timeline(answers: &[Count]) -> Markup {
 }
 
 /// The advisory, and orders for rebuilds.
-fn actions(report: &Report<'_>) -> Markup {
+fn actions(report: &Report<'_>) -> Html {
     html! {
         @if let Some(id) = &report.record.advisory {
             section {
@@ -118,7 +118,7 @@ fn actions(report: &Report<'_>) -> Markup {
     }
 }
 
-fn declared(report: &Report<'_>, said: &LoggedDeclaration) -> Markup {
+fn declared(report: &Report<'_>, said: &LoggedDeclaration) -> Html {
     let declaration = said.declared.declaration();
     let state = if report.taken_back.contains(&said.declared.digest()) { "taken back" } else { "in force" };
     html! {
@@ -132,7 +132,7 @@ fn declared(report: &Report<'_>, said: &LoggedDeclaration) -> Markup {
     }
 }
 
-fn artifacts(report: &Report<'_>, standing: Standing, proven: &BTreeSet<String>) -> Markup {
+fn artifacts(report: &Report<'_>, standing: Standing, proven: &BTreeSet<String>) -> Html {
     let all = report.list.artifacts.iter().zip(&report.decisions);
     let all: Vec<_> = all.filter(|(_, decision)| decision.standing == standing).collect();
     html! {
@@ -150,7 +150,7 @@ fn artifacts(report: &Report<'_>, standing: Standing, proven: &BTreeSet<String>)
     }
 }
 
-fn artifact(affected: &AffectedArtifact, decision: &Decision, proven: &BTreeSet<String>) -> Markup {
+fn artifact(affected: &AffectedArtifact, decision: &Decision, proven: &BTreeSet<String>) -> Html {
     let (artifact, way) = (&affected.artifact, export::path(affected));
     let builds: BTreeSet<_> = affected.results.iter().filter_map(|result| Some((&result.name, result.provenance?))).collect();
     let paths = std::iter::once(("verdict".to_owned(), paths::bundle(artifact)));
@@ -175,7 +175,7 @@ fn artifact(affected: &AffectedArtifact, decision: &Decision, proven: &BTreeSet<
 }
 
 /// The lines that only the published file has, and how to block it.
-fn taint(tainted: &Tainted) -> Markup {
+fn taint(tainted: &Tainted) -> Html {
     html! {
         @for changed in &tainted.differences {
             p.detail { code.break { (plain(&changed.member)) } }
@@ -186,7 +186,7 @@ fn taint(tainted: &Tainted) -> Markup {
 }
 
 /// How a reader checks the report without a server.
-fn checking(report: &Report<'_>) -> Markup {
+fn checking(report: &Report<'_>) -> Html {
     html! {
         section {
             h2 { "Check this report" }

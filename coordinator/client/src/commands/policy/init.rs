@@ -134,7 +134,7 @@ fn text_of<'a>(signer: &'a toml::Value, key: &str) -> &'a str {
 
 fn describe_signer(signer: &toml::Value) -> String {
     let list = |key: &str| Some(signer.get(key)?.as_array()?.iter().filter_map(toml::Value::as_str).collect::<Vec<_>>().join(", "));
-    let scope = list("packages").map(|packages| format!(" for {packages}")).unwrap_or_default();
+    let scope = list("packages").map_or_default(|packages| format!(" for {packages}"));
     format!("{}, who may: {}{scope}", text_of(signer, "name"), list("may").unwrap_or_default())
 }
 

@@ -1,11 +1,11 @@
 //! Renders the account behind a verdict: the unexplained members with their lines, and what the file was held against.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use quorate_proto::account::{Account, Change, Report};
 
 use crate::serve::dashboard::{diff, git_links, words};
 
-pub(super) fn render(account: &Account, report: Option<&Report>) -> Markup {
+pub(super) fn render(account: &Account, report: Option<&Report>) -> Html {
     // Several fields of one manifest share its diff.
     let mut members: Vec<Vec<&Change>> = Vec::new();
     for change in &account.changes {
@@ -26,7 +26,7 @@ pub(super) fn render(account: &Account, report: Option<&Report>) -> Markup {
     }
 }
 
-fn member(changes: &[&Change], report: Option<&Report>) -> Markup {
+fn member(changes: &[&Change], report: Option<&Report>) -> Html {
     let name = &changes[0].member;
     let lines = report.and_then(|report| report.diffs.iter().find(|one| one.member == *name));
     html! {
@@ -44,7 +44,7 @@ fn member(changes: &[&Change], report: Option<&Report>) -> Markup {
     }
 }
 
-fn basis(account: &Account) -> Markup {
+fn basis(account: &Account) -> Html {
     let origins = account.members;
     html! {
         dl {

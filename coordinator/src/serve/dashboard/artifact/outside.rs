@@ -1,12 +1,12 @@
 //! Renders what rebuilders outside of this network say about an artifact, apart from the operators' votes.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use quorate_report::advice::Decision;
 use quorate_tally::Verdict;
 
 use super::super::words;
 
-pub(super) fn render(verdict: &Verdict, decision: Decision) -> Markup {
+pub(super) fn render(verdict: &Verdict, decision: Decision) -> Html {
     html! {
         @if !verdict.outside.is_empty() {
             section aria-labelledby="outside" {

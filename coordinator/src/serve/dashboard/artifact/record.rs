@@ -1,6 +1,6 @@
 //! Renders the track record behind a verdict: the departures, and who has worked on the release.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use quorate_proto::Purl;
 use quorate_proto::track_record::{DEPARTURES_LISTED_MAX, PEOPLE_LISTED_MAX, Person, TrackRecord, Weight};
 
@@ -9,7 +9,7 @@ use crate::serve::dashboard::words;
 /// Longest clause or line about a person. Each has two texts of a track record, and words of our own.
 const LINE_CHARS_MAX: usize = 500;
 
-pub(super) fn render(record: &TrackRecord, package: &Purl) -> Markup {
+pub(super) fn render(record: &TrackRecord, package: &Purl) -> Html {
     let since = record.since.as_deref().map(|version| words::plain(version, 60));
     html! {
         @if !record.departures.is_empty() || !record.people.is_empty() {
@@ -31,7 +31,7 @@ pub(super) fn render(record: &TrackRecord, package: &Purl) -> Markup {
     }
 }
 
-fn people(people: &[Person]) -> Markup {
+fn people(people: &[Person]) -> Html {
     html! {
         @if !people.is_empty() {
             dl {

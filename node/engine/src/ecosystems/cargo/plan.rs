@@ -135,7 +135,7 @@ pub fn cargos(lines: &[Line], published_at: Option<Timestamp>, print: &Fingerpri
 fn compressor(line: &Line) -> String {
     let line: serde_json::Value = serde_json::from_str(&line.text).unwrap_or_default();
     let dependency = line["deps"].as_array().into_iter().flatten().find(|dependency| dependency["name"] == "flate2");
-    dependency.map(|dependency| dependency["features"].to_string()).unwrap_or_default()
+    dependency.map_or_default(|dependency| dependency["features"].to_string())
 }
 
 /// The first way to pack with today's cargo, if somebody ordered it.

@@ -56,7 +56,7 @@ pub fn find(facts: &Facts, tree: &Path, shown: Option<&Path>) -> Result<(PathBuf
             // `symlink_metadata` does not follow a symbolic link out of the tree.
             let has_lock = tree.join(&workspace).join("Cargo.lock").symlink_metadata().is_ok();
             let dependencies = dependencies(manifests.iter().map(|(_, bytes)| bytes.as_slice()));
-            let text = |folder| bytes(folder).map(|own| String::from_utf8_lossy(own).into_owned()).unwrap_or_default();
+            let text = |folder| bytes(folder).map_or_default(|own| String::from_utf8_lossy(own).into_owned());
             let (text, workspace_text) = (text(folder), text(&workspace));
             return Ok((folder.clone(), Manifest { workspace, text, workspace_text, has_lock, dependencies }));
         }

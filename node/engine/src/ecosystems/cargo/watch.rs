@@ -101,7 +101,7 @@ pub struct Update {
 fn page(feed: &Feed, since: Option<&Position>) -> Page {
     let since = since.map(|since| since.number);
     let end = Position::at(feed.newest().or(since).unwrap_or(0));
-    let changes = since.map(|since| feed.changes_after(since)).unwrap_or_default();
+    let changes = since.map_or_default(|since| feed.changes_after(since));
     Page { oldest: feed.oldest(), changes, ..Page::ending_at(end) }
 }
 

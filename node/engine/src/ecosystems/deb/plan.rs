@@ -105,7 +105,7 @@ pub fn plan(facts: &Facts, source: &SourcePackage, attempt: Attempt) -> BuildPla
     }
     BuildPlan {
         source: source.clone(),
-        dsc: source.dsc().map(|file| file.name.clone()).unwrap_or_default(),
+        dsc: source.dsc().map_or_default(|file| file.name.clone()),
         folder: source.folder(),
         build,
         buildinfo,

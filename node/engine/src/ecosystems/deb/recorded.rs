@@ -95,7 +95,7 @@ impl Search<'_> {
     async fn in_the_past(&mut self, snapshots: &Snapshots, buildinfo: &BuildInfo) -> Result<(), RegistryError> {
         let releases: Vec<String> = self.suites.all.iter().take(1).map(|opened| opened.suite.name.clone()).collect();
         // The day of the build has nearly all versions, which saves a request for each.
-        for suite in buildinfo.built_at.map(|moment| snapshots.at(moment, &releases)).unwrap_or_default() {
+        for suite in buildinfo.built_at.map_or_default(|moment| snapshots.at(moment, &releases)) {
             self.look_in(suite).await?;
         }
         while let Some((package, version)) = self.missing.first_key_value().map(|(name, version)| (name.clone(), version.clone())) {

@@ -253,7 +253,7 @@ mod tests {
         let other = Some("https://deb.example/");
         for repository in [None, other] {
             let watched = crate::ecosystems::deb::watch::artifacts(stanza.as_bytes(), "debian", repository).unwrap();
-            let place = repository.map(|url| format!("&repository_url={url}")).unwrap_or_default();
+            let place = repository.map_or_default(|url| format!("&repository_url={url}"));
             for asked in ["distro=bookworm", "arch=all", "arch=all&distro=debian-12&upstream=src%402.0"] {
                 let asked: Purl = format!("pkg:deb/debian/g%2B%2B@1:2.0%2Bb1~x?{asked}{place}").parse().unwrap();
                 assert_eq!(asked.for_architecture(&binary.architecture), watched[0].package);

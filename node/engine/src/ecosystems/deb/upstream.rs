@@ -77,7 +77,7 @@ pub async fn account(
 
 /// The facts of a package before its rebuild, given the comparison with the tag if there was one.
 pub(crate) fn case(grounds: Option<&AccountDraft>) -> Case {
-    let changes = grounds.map(|grounds| &grounds.report.changes[..]).unwrap_or_default();
+    let changes = grounds.map_or_default(|grounds| &grounds.report.changes[..]);
     let standing = SourceStatus::alone(CommitPresence::Commit(CommitMatch::Versioned));
     Case { unexplained: Unexplained::of_changes(changes), ..Case::of(FileForm::Debian, standing) }
 }

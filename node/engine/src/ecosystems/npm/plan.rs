@@ -87,7 +87,7 @@ pub(crate) fn plan(evidence: Evidence<'_>, attempt: Attempt) -> Result<(Plan, Ve
     recipe.tools.extend(runner.iter().cloned().chain(packer.manager()).map(|manager| manager.tool()));
     recipe.install = tools.downloads.into_iter().chain(install.map(|install| install.step)).collect();
     recipe.build = commands.for_recipe(runner.as_ref());
-    recipe.env = commands.workflow.as_ref().map(|workflow| workflow.variables.clone()).unwrap_or_default();
+    recipe.env = commands.workflow.as_ref().map_or_default(|workflow| workflow.variables.clone());
     recipe.source.github_variables = commands.workflow.is_some() || attempt.steps == Steps::Written;
     if commands.is_built() {
         recipe.source.path = source.repository_name.as_deref().map(checkout_path);

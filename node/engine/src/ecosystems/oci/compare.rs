@@ -128,7 +128,7 @@ fn line(path: &str, node: &Node) -> Line {
         }
         Kind::File(content) => ("file", node.mode, content.digest),
     };
-    let capabilities = node.capabilities.map(|digest| format!(" {digest}")).unwrap_or_default();
+    let capabilities = node.capabilities.map_or_default(|digest| format!(" {digest}"));
     Line { metadata: format!("{kind} {mode:o} {}:{}{capabilities}", node.owner.0, node.owner.1), content, is_code: node.is_code(path) }
 }
 

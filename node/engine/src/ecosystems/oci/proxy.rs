@@ -96,8 +96,8 @@ impl Registries {
 
     pub(super) fn routes(self, recorder: Recorder) -> Router {
         let Self { pypi, npm, go, context } = self;
-        let python = pypi.map(|machine| machine.routes(recorder.clone())).unwrap_or_default();
-        let node = npm.map(|machine| machine.routes(recorder.clone())).unwrap_or_default();
+        let python = pypi.map_or_default(|machine| machine.routes(recorder.clone()));
+        let node = npm.map_or_default(|machine| machine.routes(recorder.clone()));
         let modules = crate::executor::proxies::go::routes(go, context.http.clone(), recorder.clone());
         let archives = archives(context.registries.get(PackageType::Deb.as_str()).map(String::as_str), &context.deb);
         python.merge(node).nest_service("/-/go", modules).layer(from_fn_with_state(Arc::new(Apt { archives, context, recorder }), proxied))

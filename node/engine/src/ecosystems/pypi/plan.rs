@@ -124,8 +124,7 @@ pub(crate) fn plan(basis: &Basis<'_>, attempt: Attempt) -> Result<Plan, PlanErro
     };
     let pins = generator
         .filter(|_| !matches!(attempt.toolchain, Toolchain::AsOfUpload | Toolchain::Newest | Toolchain::Ordered))
-        .map(|generator| generator.pins(setuptools))
-        .unwrap_or_default();
+        .map_or_default(|generator| generator.pins(setuptools));
     let cutoff = match attempt.toolchain {
         Toolchain::AsOfGenerator => basis.uploaded_at.min(basis.generator_until.or(basis.uploaded_at)),
         Toolchain::Newest | Toolchain::Ordered => None,

@@ -204,7 +204,7 @@ pub fn listing(bytes: &[u8], base: &Url, name: &ProjectName, repository: Option<
         Some(Artifact {
             package: repository.map_or(package.clone(), |url| package.in_repository(url)),
             file: file.name,
-            checksum: file.sha256.map(|digest| format!("sha256:{}", digest.to_hex())).unwrap_or_default(),
+            checksum: file.sha256.map_or_default(|digest| format!("sha256:{}", digest.to_hex())),
             published_at: file.uploaded_at,
             currency: if Some(&distribution.version) == newest.as_ref() { Currency::Current } else { Currency::Past },
         })

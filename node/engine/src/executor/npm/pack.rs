@@ -108,7 +108,7 @@ pub(in crate::executor) async fn git_archive(session: &mut Session<'_>) -> Resul
 
 /// Returns the folder of the tree that was published, and how many of the files that the source lacks are now in it.
 async fn published_folder(session: &Session<'_>) -> Result<(PathBuf, usize), BuildError> {
-    let step = session.recipe.output.of_node().map(|(_, step)| step.clone()).unwrap_or_default();
+    let step = session.recipe.output.of_node().map_or_default(|(_, step)| step.clone());
     let (tree, own, named) = (session.dir.source(), step.directory.to_path_buf(), step.packed_directory.map(|named| named.to_path_buf()));
     let Some(FileList { package, all, missing }) = from_upload!(session.subject, UploadValue::FileList(list) => list.clone()) else {
         return Ok((named.unwrap_or(own), 0));

@@ -204,7 +204,7 @@ mod tests {
     use quorate_registries::cargo::index::parse;
 
     fn machine(cutoff: &str) -> TimeMachine {
-        let _ = rustls::crypto::ring::default_provider().install_default();
+        let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
         let folder = tempfile::tempdir().unwrap();
         let http = Http::new().unwrap();
         let withheld = Withheld {

@@ -110,7 +110,7 @@ impl Shown {
         if versions.len() == all.len() {
             return Ok(metadata);
         }
-        let newest = versions.last().map(|version| format!("<latest>{version}</latest><release>{version}</release>")).unwrap_or_default();
+        let newest = versions.last().map_or_default(|version| format!("<latest>{version}</latest><release>{version}</release>"));
         let listed: String = versions.iter().flat_map(|version| ["<version>", version, "</version>"]).collect();
         Ok(format!("<metadata><versioning>{newest}<versions>{listed}</versions></versioning></metadata>").into())
     }

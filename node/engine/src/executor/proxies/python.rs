@@ -151,8 +151,8 @@ async fn bring(shared: &Shared, file: &PublishedFile, digest: Digest) -> Result<
 /// Describes a file that a build gets, for its provenance.
 pub(crate) fn fetched(file: &PublishedFile, digest: Digest, size_bytes: u64) -> FetchedFile {
     let distribution = Distribution::parse(&file.name);
-    let project = distribution.as_ref().map(|d| d.project.clone()).unwrap_or_default();
-    let version = distribution.map(|d| d.version.to_string()).unwrap_or_default();
+    let project = distribution.as_ref().map_or_default(|d| d.project.clone());
+    let version = distribution.map_or_default(|d| d.version.to_string());
     let uri = Purl::pypi(&project, &version).map_or_else(|_| file.url.to_string(), |purl| purl.to_string());
     FetchedFile { name: file.name.clone(), project, version, uri, url: file.url.clone(), digest, size_bytes }
 }
@@ -166,7 +166,7 @@ mod tests {
     #[tokio::test]
     async fn a_project_name_that_is_an_address_is_not_fetched() {
         use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-        let _ = rustls::crypto::ring::default_provider().install_default();
+        let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
         let inner = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
         let secret = inner.local_addr().unwrap();
         let folder = tempfile::tempdir().unwrap();

@@ -215,7 +215,7 @@ impl Route for ActionRoute<'_> {
             draft.members.unexplained = u32::try_from(differing).unwrap_or(u32::MAX);
             draft.members.rebuilt += unchecked.saturating_sub(draft.members.unexplained);
             let report = |rebuilt: Rebuilt| rebuilt.comparison.report(&rebuilt.bundle, ruling.conclusion.accuses());
-            draft.report = self.rebuilt.map(report).unwrap_or_default();
+            draft.report = self.rebuilt.map_or_default(report);
         }
         Ok(Some(draft))
     }

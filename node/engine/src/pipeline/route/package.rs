@@ -138,7 +138,7 @@ impl<E: PackageEcosystem> Route for PackageRoute<'_, E> {
 
     fn reason(&self, ruling: Ruling) -> String {
         match ruling.conclusion {
-            _ if matches!(ruling.withheld, Some(Withheld::Lacked(_))) => self.shortfall.as_ref().map(Shortfall::words).unwrap_or_default(),
+            _ if matches!(ruling.withheld, Some(Withheld::Lacked(_))) => self.shortfall.as_ref().map_or_default(Shortfall::words),
             Conclusion::NewRepository => "the file matches a repository that no earlier release establishes".to_owned(),
             Conclusion::IncompleteSource => ONLY_INDEXED.to_owned(),
             _ if self.comparison.status.commit_match().is_some() => {

@@ -150,7 +150,7 @@ fn stays_inside(link: &Path, target: &Path) -> bool {
 /// Such a target can escape although its text seems to stay inside the root. For example, if `x/y` links to `..`, then `x/y/../secret` is
 /// outside the root.
 fn goes_up_through(link: &Path, target: &Path, is_link: impl Fn(&Path) -> bool) -> bool {
-    let mut at = link.parent().map(Path::to_owned).unwrap_or_default();
+    let mut at = link.parent().map_or_default(Path::to_owned);
     for part in target.components() {
         match part {
             Component::ParentDir if at.ancestors().any(&is_link) => return true,

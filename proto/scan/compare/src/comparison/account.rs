@@ -85,7 +85,7 @@ impl SourceComparison {
             compiled: origins.compiled,
             unstamped,
             attested: self.dropped_provenance.clone(),
-            track_record: Some(signals.map(|signals| signals.record).unwrap_or_default()),
+            track_record: Some(signals.map_or_default(|signals| signals.record)),
             report,
             ..AccountDraft::default()
         })

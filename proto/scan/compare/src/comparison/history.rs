@@ -271,7 +271,7 @@ impl ReleaseHistory {
 
     /// Returns the previous releases if the search for them has already run, and an empty list otherwise.
     pub(super) fn known_previous(&self) -> Vec<PreviousRelease> {
-        self.previous.get().map(Walk::releases).unwrap_or_default()
+        self.previous.get().map_or_default(Walk::releases)
     }
 
     async fn find_predecessors(&self, count: usize) -> Result<Walk, InspectError> {

@@ -222,7 +222,7 @@ impl<'a> Package<'a> {
         self.repository = answered(opened.map_err(|unread| unread.error))?;
         if let Some((repository, commit)) = self.repository.as_ref().zip(own.source.commit.as_deref()) {
             let released = Released { commit, version: &comparison.published.version, tag: own.source.reference.as_deref() };
-            let directory = own.directory.as_ref().map(|directory| directory.to_string_lossy()).unwrap_or_default();
+            let directory = own.directory.as_ref().map_or_default(|directory| directory.to_string_lossy());
             self.descent = self.descent_in(repository, released, previous, &directory).await?;
         }
         let is_named = (comparison.versioned_commit().is_some() || self.files.is_verified) && nearest.tie == CommitMatch::Versioned;

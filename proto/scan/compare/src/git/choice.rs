@@ -61,7 +61,7 @@ impl Search<'_> {
         }
         let contents = self.target.repository().objects(&ids, VERSION_FILE_BYTES_MAX).await?;
         let texts: Option<Vec<_>> = contents.iter().map(|content| str::from_utf8(content.as_deref()?).ok()).collect();
-        Ok(texts.is_some_and(|texts| texts.chunks_exact(2).all(|pair| only_replaces(pair[0], pair[1], [stated, version]))))
+        Ok(texts.is_some_and(|texts| texts.as_chunks::<2>().0.iter().all(|pair| only_replaces(pair[0], pair[1], [stated, version]))))
     }
 }
 

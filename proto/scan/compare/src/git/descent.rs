@@ -184,7 +184,7 @@ impl Upstream {
         });
         let names: Vec<_> = names.collect();
         let objects = self.repository().objects(&names.iter().map(String::as_str).collect::<Vec<_>>(), FILE_BYTES_MAX).await?;
-        let marks = releases.iter().zip(objects.chunks_exact(2)).map(|(release, pair)| {
+        let marks = releases.iter().zip(objects.as_chunks::<2>().0).map(|(release, pair)| {
             // Ignore a tag that points to another commit, because its signature and tagger say nothing about this release.
             let tag = pair[1].as_deref().filter(|tag| tag.starts_with(format!("object {}\n", release.commit).as_bytes()));
             let commit = pair[0].as_deref();

@@ -263,8 +263,8 @@ impl Host {
         let (command, said) = failure.command_and_message();
         let (limiter, url, symptoms) = (self.limiter(failure.login.as_ref()), self.url(), failure.symptoms(&said));
         let until = (!self.is_interactive).then(|| limiter.back_off(&url, symptoms.cause(), now()));
-        let backoff = until.map(|until| format!(", and is left alone until {}", until.whole_seconds())).unwrap_or_default();
-        let status = failure.status.filter(|status| *status != 200).map(|status| format!(" with status {status}")).unwrap_or_default();
+        let backoff = until.map_or_default(|until| format!(", and is left alone until {}", until.whole_seconds()));
+        let status = failure.status.filter(|status| *status != 200).map_or_default(|status| format!(" with status {status}"));
         // Put git's message on one line, inside other text, so that `Answer::in_message` cannot mistake it for a definitive answer such
         // as "repository not found".
         let said = said.replace(['\n', '\r'], " ");

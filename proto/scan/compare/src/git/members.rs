@@ -25,5 +25,5 @@ pub fn tar_members(path: &Path, name: &str) -> Vec<PublishedMember> {
         }
         Ok(())
     });
-    walked.map(|()| members).unwrap_or_default()
+    walked.map_or_default(|()| members)
 }

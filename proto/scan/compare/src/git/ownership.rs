@@ -160,7 +160,7 @@ impl Component {
 
     fn as_owner(&self) -> Owner {
         let place = self.directory.as_deref().filter(|directory| !directory.is_empty()).unwrap_or("the root directory");
-        let name = self.names.first().map(|name| format!("{name} ")).unwrap_or_default();
+        let name = self.names.first().map_or_default(|name| format!("{name} "));
         Owner::Other(format!("belongs to the package {name}in {place}"))
     }
 }

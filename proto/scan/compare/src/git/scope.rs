@@ -60,7 +60,7 @@ pub struct Sightings {
 impl Sightings {
     /// Returns the listings and clones that the current job has used so far.
     pub fn of_job() -> Self {
-        current().map(|scope| scope.seen().sightings.clone()).unwrap_or_default()
+        current().map_or_default(|scope| scope.seen().sightings.clone())
     }
 
     /// Adds these listings and clones to the current job, so that it can reuse the results of the earlier job that recorded them.
@@ -87,7 +87,7 @@ impl Scope {
     /// `accounted` is when an earlier job, which found the release's tag, began. Lists of branches and tags that were fetched since then
     /// may be reused to find tags, but not to conclude that a tag is missing.
     pub(crate) fn begin(forges: Arc<Forges>, cache: Cache, package: Purl, accounted: Option<SystemTime>) -> Arc<Self> {
-        let ends = forges.mirror_ends_file().map(fetched::in_file).unwrap_or_default();
+        let ends = forges.mirror_ends_file().map_or_default(fetched::in_file);
         let began = earlier_scan().or_else(batch::began).unwrap_or_else(SystemTime::now);
         Arc::new(Self { forges, cache, package, began, accounted, ends, seen: Mutex::default() })
     }
@@ -121,7 +121,7 @@ fn current() -> Option<Arc<Scope>> {
 }
 
 pub(super) fn forges() -> Arc<Forges> {
-    current().map(|scope| Arc::clone(&scope.forges)).unwrap_or_default()
+    current().map_or_default(|scope| Arc::clone(&scope.forges))
 }
 
 /// Returns whether the current job checks one of the user's private packages, and may therefore read private repositories.
@@ -162,7 +162,7 @@ pub(super) fn note_older_listing(address: &str, listing: Digest) {
 }
 
 pub(super) fn older_listings() -> BTreeMap<String, Digest> {
-    current().map(|scope| scope.seen().older.clone()).unwrap_or_default()
+    current().map_or_default(|scope| scope.seen().older.clone())
 }
 
 pub(super) fn denial(url: &str) -> Option<String> {
@@ -177,7 +177,7 @@ pub(super) fn note_denial(url: &str, message: &str) {
 
 /// Returns when each mirror was last updated, as the operator's file stated when the current job began.
 pub(super) fn stated_ends() -> Vec<MirrorEnd> {
-    current().map(|scope| scope.ends.clone()).unwrap_or_default()
+    current().map_or_default(|scope| scope.ends.clone())
 }
 
 /// Returns when the mirror for `address` was last fetched. Calls `read` only once per job and URL, and reuses that result.

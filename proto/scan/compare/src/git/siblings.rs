@@ -119,7 +119,7 @@ fn read_foreign(file: &str, bytes: &[u8]) -> Option<Named> {
 
 /// Returns each directory to which a configuration of release-please gives a component name, with that name.
 fn configured(bytes: &[u8]) -> Vec<(String, String)> {
-    let packages = serde_json::from_slice::<ReleasePlease>(bytes).map(|config| config.packages).unwrap_or_default();
+    let packages = serde_json::from_slice::<ReleasePlease>(bytes).map_or_default(|config| config.packages);
     let directory = |path: &str| path.split('/').filter(|part| !matches!(*part, "" | ".")).collect::<Vec<_>>().join("/");
     packages.into_iter().filter_map(|(path, package)| Some((directory(&path), package.component.or(package.package_name)?))).collect()
 }

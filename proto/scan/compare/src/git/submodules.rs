@@ -46,7 +46,7 @@ impl GitAccess {
             if level < LEVELS_MAX {
                 open.extend(named(&repository, &commit, &address, &path, level + 1).await?);
             }
-            let evidence = candidate.source.evidence.take().map(|text| text + "; ").unwrap_or_default();
+            let evidence = candidate.source.evidence.take().map_or_default(|text| text + "; ");
             let evidence = format!("{evidence}submodule {path} is from {address}");
             candidate.source.evidence = Some(evidence.chars().take(SOURCE_EVIDENCE_CHARS_MAX).collect());
             submodules.push(Submodule { path, repository, commit });

@@ -123,7 +123,7 @@ impl Registry for MavenRepository {
     async fn list(&self, package: &Purl, wanted: Option<&FileName>) -> Result<Listed<Listing>, ListError> {
         let (repository, release) = (self.repository(package).await?, repository::release_of(package)?);
         let description = repository.describe(&release).await?;
-        let named = || Some(package.qualifier("classifier").map(|it| format!("-{it}")).unwrap_or_default()).filter(|it| !it.is_empty());
+        let named = || Some(package.qualifier("classifier").map_or_default(|it| format!("-{it}"))).filter(|it| !it.is_empty());
         let usual = format!("{}.{}", named().unwrap_or_default(), package.qualifier("type").unwrap_or(description.pom.extension()));
         let ending = match wanted {
             Some(file) => {

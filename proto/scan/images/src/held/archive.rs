@@ -425,7 +425,7 @@ fn is_tar(head: &[u8]) -> bool {
 }
 
 fn ending(name: &str) -> String {
-    name.rsplit_once('.').map(|(_, ending)| ending.to_ascii_lowercase()).unwrap_or_default()
+    name.rsplit_once('.').map_or_default(|(_, ending)| ending.to_ascii_lowercase())
 }
 
 fn has_tar_name(name: &str) -> bool {

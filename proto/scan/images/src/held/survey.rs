@@ -186,7 +186,7 @@ impl Survey {
             application: of_application.map(|directory| java::package_in_archive(directory).to_owned()).collect(),
             packages: self.with_role(Role::Classes).map(|directory| java::package_in_archive(directory).to_owned()).collect(),
             poms: self.with_role(Role::Pom).map(|directory| pom(directory, records)).collect(),
-            titles: (records.text)("META-INF/MANIFEST.MF").map(java::titles).unwrap_or_default(),
+            titles: (records.text)("META-INF/MANIFEST.MF").map_or_default(java::titles),
         }
     }
 
@@ -207,7 +207,7 @@ impl Survey {
                 jar.application.clone_from(&jar.packages);
             }
             jar.poms = poms.get(*root).or_else(|| poms.get(base)).cloned().unwrap_or_default();
-            jar.titles = (records.text)(&format!("{base}/META-INF/MANIFEST.MF")).map(java::titles).unwrap_or_default();
+            jar.titles = (records.text)(&format!("{base}/META-INF/MANIFEST.MF")).map_or_default(java::titles);
         }
         all
     }

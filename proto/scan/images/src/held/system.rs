@@ -176,7 +176,7 @@ fn of_dpkg(tree: &Tree) -> Vec<Unidentified> {
         }
         let Some((real, content)) = tree.file(path).filter(|(_, content)| content.size_bytes > 0) else { continue };
         let text = content.text.as_deref().filter(|_| installed::is_dpkg_status(real));
-        let paragraphs = text.map(deb822::paragraphs).unwrap_or_default();
+        let paragraphs = text.map_or_default(deb822::paragraphs);
         if paragraphs.is_empty() && !text.is_some_and(|text| text.trim().is_empty()) {
             all.push(Unidentified::unread(path, "dpkg's database is damaged, or is a link to another file", DEBIAN));
         }

@@ -65,7 +65,7 @@ const ACTIVATORS: [&str; 7] =
 /// Whether a file at this path needs no explanation, unless its mode or its bytes say that it can run.
 pub(super) fn is_inert(path: &str) -> bool {
     let (folder, name) = path.rsplit_once('/').unwrap_or(("", path));
-    let ending = name.rsplit_once('.').map(|(_, ending)| ending.to_ascii_lowercase()).unwrap_or_default();
+    let ending = name.rsplit_once('.').map_or_default(|(_, ending)| ending.to_ascii_lowercase());
     // Programs read whole folders in `/etc`, whatever the names are.
     let is_data = ENDINGS.contains(&&*ending) && !(path.starts_with("etc/") && folder.split('/').any(is_read_whole));
     let is_for_entering = ACTIVATORS.contains(&name) || matches!(name, "deactivate.bat" | "deactivate.csh" | "pydoc.bat");

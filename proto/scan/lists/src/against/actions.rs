@@ -97,7 +97,7 @@ impl ListIndex<'_> {
     /// Returns the finding about an action. `gap` says why the action was not resolved, or why what it uses is unknown.
     pub(super) fn row_of_action(&self, item: &Item, gap: Option<&str>) -> Option<Row> {
         let Item { file, entry } = item;
-        let (mut certain, mut doubts) = Names::of(entry).map(|names| self.reasons(&names)).unwrap_or_default();
+        let (mut certain, mut doubts) = Names::of(entry).map_or_default(|names| self.reasons(&names));
         let commit = entry.action()?.commit();
         let origin = commit.and_then(|commit| self.origin_of(&format!("sha1:{commit}")));
         certain.extend(origin.map(|origin| format!("{origin} has its commit")));

@@ -170,7 +170,7 @@ impl Range {
         let compare = |one: &str, other: &str| (one != "0").cmp(&(other != "0")).then_with(|| list_order(order, one, other));
         let are_pairs = events.iter().enumerate().all(|(at, (_, event))| event.introduced.is_some() == (at % 2 == 0));
         let falls = |begin, end| begin != "0" && order.and_then(|order| order.compare(begin, end)).is_some_and(Ordering::is_gt);
-        if !are_pairs || events.chunks_exact(2).any(|pair| falls(pair[0].0, pair[1].0)) {
+        if !are_pairs || events.as_chunks::<2>().0.iter().any(|pair| falls(pair[0].0, pair[1].0)) {
             // At one version, a fix ends the span before it, and `last_affected` the one that begins there.
             let rank = |event: &Event| (event.fixed.is_none(), event.last_affected.is_some());
             events.sort_by(|one, other| compare(one.0, other.0).then(rank(one.1).cmp(&rank(other.1))));

@@ -230,7 +230,7 @@ pub(super) fn read(list: &mut List, path: &Path, text: &str) -> anyhow::Result<(
 }
 
 fn header(line: &str) -> Option<(u8, Columns)> {
-    let separator = [b',', b';', b'\t', b'|'].into_iter().max_by_key(|separator| line.bytes().filter(|byte| byte == separator).count())?;
+    let separator = b",;\t|".iter().copied().max_by_key(|separator| line.bytes().filter(|byte| byte == separator).count())?;
     let cells: Vec<_> = line.trim_end_matches('\n').split(char::from(separator)).take(200).collect();
     Some((if cells.len() == 1 { b'\t' } else { separator }, Columns::of(&cells)?))
 }

@@ -194,7 +194,7 @@ impl Entry {
             used.target = UseTarget::Remote(reference);
             used.comment = None;
         }
-        let locked = self.action().map(|parent| parent.locked.clone()).unwrap_or_default();
+        let locked = self.action().map_or_default(|parent| parent.locked.clone());
         locked.apply(&mut used);
         let mut nested = Self { line: self.line, ..Self::of_use(used, IN_WORKSPACE) };
         if let Some((action, parent)) = nested.installation.action.as_mut().zip(self.action()) {
@@ -215,7 +215,7 @@ impl Entry {
     /// Returns an entry that stands for a line in this action's own definition that could not be read.
     #[must_use]
     pub fn nested_fault(&self, fault: &Fault) -> Self {
-        let name = self.action().map(|action| action.target.to_string()).unwrap_or_default();
+        let name = self.action().map_or_default(|action| action.target.to_string());
         let reason = format!("in line {} of the definition of {name}, {}", fault.line, fault.reason);
         Self { line: self.line, unread: Some(reason), ..Self::default() }
     }

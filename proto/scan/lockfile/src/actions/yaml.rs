@@ -122,24 +122,24 @@ impl Builder {
         let bytes = span.byte_range().unwrap_or_default();
         let end = bytes.end;
         match event {
-            Event::Scalar(text, _, anchor, _) => {
+            Event::Scalar { value: text, anchor_id: anchor, .. } => {
                 // The parser gives a missing value the position of a neighbouring token.
                 self.scalars.extend((!text.is_empty() && !bytes.is_empty()).then_some(bytes));
                 let weight = NODE_WEIGHT + text.len();
                 self.count(weight)?;
                 self.attach(Node { line, end, value: Value::Scalar(text.into_owned()), weight, depth: 0 }, anchor)
             }
-            Event::Alias(anchor) => {
+            Event::Alias { anchor_id: anchor, .. } => {
                 let target = Rc::clone(self.anchors.get(&anchor).ok_or("an alias refers to a value that contains it")?);
                 self.count(target.weight)?;
                 self.attach(Node { line, end, weight: target.weight, depth: target.depth, value: Value::Alias(target) }, 0)
             }
-            Event::SequenceStart(_, anchor, _) | Event::MappingStart(_, anchor, _) => {
+            Event::SequenceStart { anchor_id: anchor, .. } | Event::MappingStart { anchor_id: anchor, .. } => {
                 self.open.push(Collection { line, anchor, children: Vec::new() });
                 self.count(NODE_WEIGHT)
             }
-            Event::SequenceEnd => self.close(Value::Sequence, end),
-            Event::MappingEnd => self.close(Value::Mapping, end),
+            Event::SequenceEnd { .. } => self.close(Value::Sequence, end),
+            Event::MappingEnd { .. } => self.close(Value::Mapping, end),
             _ => Ok(()),
         }
     }

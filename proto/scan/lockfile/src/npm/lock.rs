@@ -194,7 +194,7 @@ fn tree(top: Option<Listed<'_>>) -> impl Iterator<Item = (String, &RawValue, Res
     std::iter::from_fn(move || {
         while let Some((name, value)) = levels.last_mut()?.0.next() {
             let mut dependency: Result<Dependency<'_>, _> = if levels.len() > DEPTH_MAX { Err(too_deep()) } else { from_value(value) };
-            let own = dependency.as_mut().map(|dependency| std::mem::take(&mut dependency.dependencies)).unwrap_or_default();
+            let own = dependency.as_mut().map_or_default(|dependency| std::mem::take(&mut dependency.dependencies));
             levels.push((own.into_iter(), Some((name, value, dependency))));
         }
         levels.pop()?.1

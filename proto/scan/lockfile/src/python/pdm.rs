@@ -76,7 +76,7 @@ fn entry(package: &Package, metadata: &BTreeMap<String, Metadata>) -> Result<Ent
     package.others.add_to(&mut entry);
     Ok(match package {
         Package { git: Some(git), revision, .. } => {
-            let commit = revision.as_ref().map(|revision| format!("#{revision}")).unwrap_or_default();
+            let commit = revision.as_ref().map_or_default(|revision| format!("#{revision}"));
             entry.from(Source::Git, Some(&format!("{git}{commit}")))
         }
         Package { path: Some(path), .. } => entry.from(Source::Path, Some(path)),

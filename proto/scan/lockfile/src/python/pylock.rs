@@ -77,7 +77,7 @@ fn entry(package: Package) -> Result<Entry, String> {
     entry.marker = package.marker;
     package.others.add_to(&mut entry);
     if let Some(Place { url, path, commit }) = package.vcs {
-        let commit = commit.map(|commit| format!("#{commit}")).unwrap_or_default();
+        let commit = commit.map_or_default(|commit| format!("#{commit}"));
         return Ok(entry.from(Source::Git, Some(&(url.or(path).unwrap_or_default() + &commit))));
     }
     match package.directory.or(package.archive.map(|archive| archive.place)) {

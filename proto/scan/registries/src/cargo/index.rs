@@ -282,7 +282,7 @@ pub fn is_same(one: &str, other: &str) -> bool {
 
 /// Replaces the markers of `dl`. Without markers, `/{crate}/{version}/download` is appended.
 fn download_address(template: &str, line: &Line) -> String {
-    let prefix = line.name.parse::<CrateName>().map(|name| name.index_path()).unwrap_or_default();
+    let prefix = line.name.parse::<CrateName>().map_or_default(|name| name.index_path());
     let lower = prefix.rsplit_once('/').map_or("", |(prefix, _)| prefix).to_owned();
     // `{prefix}` keeps upper-case letters of the name, `{lowerprefix}` does not.
     let upper = if lower.contains('/') && lower.len() == 5 {

@@ -93,7 +93,7 @@ pub fn for_git() -> Option<PathBuf> {
 
 /// The certificates that a new client adds to the system's, as PEM.
 pub fn added_pem() -> Vec<u8> {
-    [of_clients(), CONFIGURED.get().map(Vec::as_slice).unwrap_or_default()].concat()
+    [of_clients(), CONFIGURED.get().map_or_default(Vec::as_slice)].concat()
 }
 
 /// The same certificates, parsed.

@@ -6,7 +6,7 @@ use quorate_proto::Timestamp;
 pub fn rfc2822(text: &str) -> Option<Timestamp> {
     // Debian writes `UTC`, which jiff does not accept as a zone in this format. `GMT` means the same.
     let text = text.trim().strip_suffix("UTC").map_or_else(|| text.trim().to_owned(), |text| format!("{text}GMT"));
-    let zoned = jiff::fmt::rfc2822::DateTimeParser::new().parse_zoned(&text).ok()?;
+    let zoned = jiff::fmt::rfc2822::DateTimeParser::new().parse_zoned_datetime(&text).ok()?;
     Some(Timestamp::from_unix_seconds(zoned.timestamp().as_second()))
 }
 

@@ -123,7 +123,7 @@ mod tests {
 
     #[test]
     fn addresses_stay_below_the_registry() {
-        let _ = rustls::crypto::ring::default_provider().install_default();
+        let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
         let registry = Registry::new(Http::new().unwrap(), "http://registry.example/npm".parse().unwrap());
         let scoped: PackageName = "@scope/name".parse().unwrap();
         assert_eq!(join(registry.base_of(&scoped), &scoped.encoded()).unwrap().as_str(), "http://registry.example/npm/@scope%2Fname");

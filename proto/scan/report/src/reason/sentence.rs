@@ -11,7 +11,7 @@ impl Reason {
     ///
     /// Baselines identify a repository, a URL or a host by this sentence, so rewording one of those makes them accept less.
     pub(crate) fn sentence(&self, earlier: &str) -> String {
-        let at = |location: &Option<String>| location.as_ref().map(|location| format!(" {location}")).unwrap_or_default();
+        let at = |location: &Option<String>| location.as_ref().map_or_default(|location| format!(" {location}"));
         match self {
             Self::NotRead(text)
             | Self::Withheld(text)

@@ -18,7 +18,7 @@ impl Report {
         );
         for ((row, action), fails) in self.rows_with_actions().zip(&self.failing) {
             let file = markup(&row.file);
-            let line = row.line.map(|line| format!(" line=\"{line}\"")).unwrap_or_default();
+            let line = row.line.map_or_default(|line| format!(" line=\"{line}\""));
             let _ = write!(text, "  <testcase classname=\"{file}\" name=\"{}\" file=\"{file}\"{line}>", markup(&row.package));
             let reason = markup(&row.reason_with_advice());
             if *fails {
@@ -50,7 +50,7 @@ impl Report {
             let (severity, source) = (row.details.severity.map_or("", Severity::name), row.details.source());
             let reason = row.reason_with_advice();
             let cells = [&row.package, &row.state, outcome.as_str().unwrap_or_default(), &reason, &row.file, severity, &source];
-            let line = row.line.map(|line| line.to_string()).unwrap_or_default();
+            let line = row.line.map_or_default(|line| line.to_string());
             format!("{},{},{}\r\n", cells.map(|cell| csv_cell(&sentence(cell))).join(","), csv_cell(&row.other_labels()), csv_cell(&line))
         };
         "package,state,outcome,reason,file,severity,source,other_files,line\r\n".to_owned()

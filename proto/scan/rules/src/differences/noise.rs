@@ -54,7 +54,7 @@ impl<'a> ControlBuild<'a> {
             if other.packed.digest != member.packed.digest {
                 let texts = text(member).zip(text(other));
                 let Surplus { added, foreign, .. } =
-                    texts.map(|(own, other)| Surplus::of(own, other, |word| names.contains(word))).unwrap_or_default();
+                    texts.map_or_default(|(own, other)| Surplus::of(own, other, |word| names.contains(word)));
                 let (count, all) = by_extension.entry(extension(&member.key)).or_default();
                 *count += 1;
                 all.added.extend(added.iter().cloned());

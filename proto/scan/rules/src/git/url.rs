@@ -90,7 +90,7 @@ pub fn self_hosted_repository(url: &str) -> Option<String> {
     let RepositoryUrl::SelfHosted { url, path } = RepositoryUrl::parse(url)? else { return None };
     let host = url.host_str()?;
     let is_other = NOT_GIT.iter().any(|other| format!(".{host}").ends_with(&format!(".{other}")));
-    let port = url.port().filter(|_| url.scheme().starts_with("http")).map(|port| format!(":{port}")).unwrap_or_default();
+    let port = url.port().filter(|_| url.scheme().starts_with("http")).map_or_default(|port| format!(":{port}"));
     (!is_other).then(|| format!("https://{host}{port}/{path}"))
 }
 

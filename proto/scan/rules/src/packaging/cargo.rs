@@ -121,7 +121,7 @@ impl Declarations for Committed {
     }
 
     fn unknown_settings(&self, published: &Contents, file: &PackageFile) -> BTreeSet<String> {
-        published_manifest(file).map(|manifest| self.unknown_in(published, &manifest)).unwrap_or_default()
+        published_manifest(file).map_or_default(|manifest| self.unknown_in(published, &manifest))
     }
 
     fn differing_settings(&self, published: &Contents, file: &PackageFile) -> BTreeSet<String> {

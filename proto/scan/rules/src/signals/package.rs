@@ -171,7 +171,7 @@ pub(super) fn detect(upload: Upload<'_>, history: &PackageHistory) -> TrackRecor
         found.push(Departure::new(Weight::Notable, DepartureKind::HistoryNotRead));
     }
     let mut record = TrackRecord::of(since.cloned(), found);
-    record.people = upload.commits.facts().map(CommitFacts::people).unwrap_or_default();
+    record.people = upload.commits.facts().map_or_default(CommitFacts::people);
     record
 }
 

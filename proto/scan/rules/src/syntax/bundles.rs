@@ -106,7 +106,7 @@ impl<'a> Visit<'a> for Splitter {
         kind.ty().hash(hasher);
         match kind {
             AstKind::IdentifierName(name) if name.name.len() > MANGLED_CHARS_MAX => stable_part(name.name.as_str()).hash(hasher),
-            AstKind::StringLiteral(string) => stable_part(string.value.as_str()).hash(hasher),
+            AstKind::StringLiteral(string) => stable_part(&string.value.display().to_string()).hash(hasher),
             AstKind::TemplateElement(part) => stable_part(part.value.raw.as_str()).hash(hasher),
             AstKind::RegExpLiteral(literal) => literal.regex.pattern.text.as_str().hash(hasher),
             AstKind::BooleanLiteral(literal) => literal.value.hash(hasher),
@@ -124,7 +124,10 @@ impl<'a> Visit<'a> for Splitter {
 }
 
 fn is_fragment(kind: AstKind<'_>) -> bool {
-    let is_member = matches!(kind, AstKind::ObjectProperty(_) | AstKind::MethodDefinition(_) | AstKind::VariableDeclarator(_));
+    let is_member = matches!(
+        kind,
+        AstKind::ObjectProperty(_) | AstKind::ObjectMethodProperty(_) | AstKind::MethodDefinition(_) | AstKind::VariableDeclarator(_)
+    );
     is_member || kind.is_statement() || kind.is_declaration()
 }
 

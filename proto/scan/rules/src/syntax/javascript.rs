@@ -3,13 +3,14 @@
 //! All functions here recurse as deeply as their input is nested, so they must run on the stack that the parent module provides.
 
 use std::collections::HashSet;
+use std::fmt::Display;
 use std::ops::Range;
 
 use oxc_allocator::Allocator;
 use oxc_ast::AstKind;
 use oxc_ast::ast::{
     Argument, AssignmentOperator, AssignmentTarget, CallExpression, Declaration, Expression, ObjectPropertyKind, Program, Statement,
-    UnaryOperator, VariableDeclaration,
+    StringLiteral, UnaryOperator, VariableDeclaration,
 };
 use oxc_ast_visit::Visit;
 use oxc_codegen::{Codegen, CodegenOptions};
@@ -56,7 +57,7 @@ pub(super) fn parse<'a>(allocator: &'a Allocator, dialect: Dialect, text: &'a st
     let parsed = Parser::new(allocator, text, dialect.0).with_options(options).parse();
     // `<!--` begins a comment in a script but not in a module, and the file alone does not say which it is.
     let has_html_comment = comments(&parsed.program).any(|comment| !comment.starts_with('/'));
-    (!parsed.panicked && parsed.diagnostics.is_empty() && !has_html_comment).then_some(parsed.program)
+    (!parsed.fatal_error && parsed.diagnostics.is_empty() && !has_html_comment).then_some(parsed.program)
 }
 
 fn comments<'a>(program: &Program<'a>) -> impl Iterator<Item = &'a str> {
@@ -87,7 +88,7 @@ pub(super) fn has_effects(dialect: Dialect, text: &str) -> Option<bool> {
                 | AstKind::NewExpression(_)
                 | AstKind::TaggedTemplateExpression(_) => true,
                 // Node.js imports code from such a URL.
-                AstKind::StringLiteral(text) => text.value.trim_start().to_ascii_lowercase().starts_with("data:"),
+                AstKind::StringLiteral(text) => text.value.display().to_string().trim_start().to_ascii_lowercase().starts_with("data:"),
                 _ => false,
             };
         }
@@ -153,12 +154,12 @@ struct Finder {
 impl<'a> Visit<'a> for Finder {
     fn enter_node(&mut self, node: AstKind<'a>) {
         match node {
-            AstKind::StringLiteral(string) => self.add_string(string.span, string.value.as_str()),
-            AstKind::TemplateElement(part) => self.add_string(part.span, part.value.cooked.unwrap_or(part.value.raw).as_str()),
-            AstKind::ImportDeclaration(import) if import.import_kind.is_value() => self.imports.push(import.source.value.to_string()),
-            AstKind::ExportFromDeclaration(export) if export.export_kind.is_value() => self.imports.push(export.source.value.to_string()),
-            AstKind::ExportAllDeclaration(export) if export.export_kind.is_value() => self.imports.push(export.source.value.to_string()),
-            AstKind::TSExternalModuleReference(import) => self.imports.push(import.expression.value.to_string()),
+            AstKind::StringLiteral(string) => self.add_string(string.span, string.value.display()),
+            AstKind::TemplateElement(part) => self.add_string(part.span, part.value.cooked.unwrap_or(part.value.raw.into()).display()),
+            AstKind::ImportDeclaration(import) if import.import_kind.is_value() => self.add_source(&import.source),
+            AstKind::ExportFromDeclaration(export) if export.export_kind.is_value() => self.add_source(&export.source),
+            AstKind::ExportAllDeclaration(export) if export.export_kind.is_value() => self.add_source(&export.source),
+            AstKind::TSExternalModuleReference(import) => self.add_source(&import.expression),
             AstKind::ImportExpression(import) => self.add_import(Some(&import.source)),
             AstKind::NewExpression(new) if new.callee.is_specific_id("Worker") => self.add_import(first(&new.arguments)),
             AstKind::NewExpression(new) => self.evaluates |= new.callee.is_specific_id("Function"),
@@ -180,8 +181,12 @@ impl<'a> Visit<'a> for Finder {
 }
 
 impl Finder {
-    fn add_string(&mut self, span: Span, value: &str) {
-        self.strings.push(Literal { range: range(span), value: value.to_owned() });
+    fn add_string(&mut self, span: Span, value: impl Display) {
+        self.strings.push(Literal { range: range(span), value: value.to_string() });
+    }
+
+    fn add_source(&mut self, source: &StringLiteral<'_>) {
+        self.imports.push(source.value.display().to_string());
     }
 
     fn add_import(&mut self, name: Option<&Expression<'_>>) {
@@ -219,10 +224,11 @@ fn first<'e, 'a>(arguments: &'e [Argument<'a>]) -> Option<&'e Expression<'a>> {
     arguments.first()?.as_expression()
 }
 
+/// A string with a lone surrogate has no value here, because Rust cannot represent it.
 fn string_value<'a>(expression: &Expression<'a>) -> Option<&'a str> {
     match expression {
-        Expression::StringLiteral(string) => Some(string.value.as_str()),
-        Expression::TemplateLiteral(template) => template.single_quasi().map(|text| text.as_str()),
+        Expression::StringLiteral(string) => string.value.as_str(),
+        Expression::TemplateLiteral(template) => template.single_quasi()?.as_str(),
         _ => None,
     }
 }
@@ -298,8 +304,8 @@ fn add_default_export(outline: &mut Outline, value: &Expression<'_>) {
     };
     for property in &object.properties {
         outline.add(match property {
-            ObjectPropertyKind::ObjectProperty(property) if !property.computed => {
-                property.key.static_name().and_then(|name| constant(vec![name.into_owned()], &property.value))
+            ObjectPropertyKind::ObjectProperty(property) if !property.key.is_computed() => {
+                property.key.static_name().and_then(|name| constant(vec![name.as_str()?.to_owned()], &property.value))
             }
             _ => None,
         });

@@ -4,11 +4,11 @@
 
 use std::ops::Range;
 
-use ruff_python_ast::comparable::ComparableModModule;
+use ruff_python_ast::comparable::ComparableStmt;
 use ruff_python_ast::helpers::is_docstring_stmt;
 use ruff_python_ast::token::TokenKind;
 use ruff_python_ast::visitor::{self, Visitor};
-use ruff_python_ast::{Expr, ExprCall, FStringPart, InterpolatedStringElement, ModModule, Operator, Stmt};
+use ruff_python_ast::{Expr, ExprCall, FStringPartRef, InterpolatedStringElement, ModModule, Operator, Stmt};
 use ruff_python_parser::{Mode, Parsed, lexer, parse_module};
 
 use super::outline::{Constant, Literal, Outline, Value};
@@ -64,7 +64,8 @@ fn has_short_statements(text: &str) -> bool {
 pub(super) fn is_same_program(before: &str, after: &str) -> Option<bool> {
     let old = parse(before)?;
     let new = parse(after)?;
-    Some(encodings(before) == encodings(after) && ComparableModModule::from(old.syntax()) == ComparableModModule::from(new.syntax()))
+    let [old, new] = [&old, &new].map(|module| module.suite().iter().map(ComparableStmt::from));
+    Some(encodings(before) == encodings(after) && old.eq(new))
 }
 
 pub(super) fn references(text: &str) -> Option<References> {
@@ -107,7 +108,7 @@ impl<'a> Visitor<'a> for Finder {
         match statement {
             Stmt::Import(import) => self.imports.extend(import.names.iter().map(|alias| alias.name.to_string())),
             Stmt::ImportFrom(import) => {
-                let parent = import.module.as_ref().map(|module| format!("{module}.")).unwrap_or_default();
+                let parent = import.module.as_ref().map_or_default(|module| format!("{module}."));
                 let dot = if import.level > 0 { "." } else { "" };
                 self.imports.extend(import.names.iter().map(|alias| format!("{dot}{parent}{}", alias.name)));
                 self.computes_imports |= import.names.iter().any(|alias| alias.asname.is_some() && is_loader(&alias.name));
@@ -137,8 +138,10 @@ impl<'a> Visitor<'a> for Finder {
                 self.strings.push(Literal { range: bytes.range.into(), value: bytes.value.bytes().map(char::from).collect() });
             }
             Expr::FString(template) => {
-                let parts = template.value.iter().filter_map(FStringPart::as_literal);
-                self.strings.extend(parts.map(|part| Literal { range: part.range.into(), value: part.value.to_string() }));
+                self.strings.extend(template.value.iter().filter_map(|part| match part {
+                    FStringPartRef::Literal(part) => Some(Literal { range: part.range.into(), value: part.value.to_string() }),
+                    FStringPartRef::FString(_) => None,
+                }));
             }
             _ => {}
         }

@@ -243,7 +243,7 @@ impl Checker<'_> {
         let is_rewritten_manifest = !is_committed && matches!(file.role, Role::Manifest(_));
         let undeclared: Vec<_> = file.fields().iter().filter(|_| is_rewritten_manifest).filter(is_undeclared).cloned().collect();
         let declarations = is_rewritten_manifest.then(|| tree.declarations(packer)).flatten();
-        let differing_settings = declarations.map(|parsed| parsed.differing_settings(published, file)).unwrap_or_default();
+        let differing_settings = declarations.map_or_default(|parsed| parsed.differing_settings(published, file));
         let has_unknown_setting = declarations.is_some_and(|parsed| !parsed.unknown_settings(published, file).is_empty());
         let committed = tree.originals.get(&file.path).cloned().flatten();
 

@@ -109,7 +109,7 @@ impl KnownProject {
 
     /// Merges the existing verdicts on a release with `own`, the results of the current run.
     pub(crate) fn with_given(&self, package: &Purl, own: Vec<CheckedFile>) -> Vec<CheckedFile> {
-        merged(self.given.get(package).map(|release| release.files.clone()).unwrap_or_default(), own)
+        merged(self.given.get(package).map_or_default(|release| release.files.clone()), own)
     }
 
     /// Merges the existing verdicts on a release with the conclusions of the current run.

@@ -85,7 +85,7 @@ impl<'a> Upgrade<'a> {
 
     /// Checks the code of `file`. The base is downloaded only if [the changes are needed](Self::needs_changes).
     pub(crate) async fn check(self, inspection: &Inspection, file: &CheckedFile) -> CheckedCode {
-        let checks = file.evidence.as_ref().map(|evidence| checks(inspection, evidence)).unwrap_or_default();
+        let checks = file.evidence.as_ref().map_or_default(|evidence| checks(inspection, evidence));
         let Inspection { is_repository_unread, has_generated_manifest, is_plain_first_release, .. } = *inspection;
         let action_doubt = inspection.action().and_then(|action| action.code.doubts.first().cloned());
         let code = CheckedCode {

@@ -76,7 +76,7 @@ impl Page<'_> {
             Some(FileStatus::Checked) => Tone::Good,
             Some(FileStatus::NotCode) | None => Tone::Faint,
         };
-        let origin = file.origin.map(|origin| format!("{}; ", origin.meaning())).unwrap_or_default();
+        let origin = file.origin.map_or_default(|origin| format!("{}; ", origin.meaning()));
         let note = self.paint.tone(Tone::Faint, &plain(&format!("({origin}{})", comparison_note(file))));
         let status = self.paint.tone(tone, &format!("{:<11}", status_word(file.status())));
         format!("{status}  {}  {note}\n", self.paint.tone(Tone::Head, &plain(&file.path)))

@@ -44,7 +44,7 @@ pub(super) fn advice(decided: &Decided<'_>, file: Option<&CheckedFile>, change: 
 /// Somebody would probably have noticed a hijack by now, so this advice does not send users to rotate their credentials.
 fn of_old_finding(decided: &Decided<'_>) -> Prose {
     let published = decided.facts.files.iter().filter_map(|file| file.conclusion.published).max();
-    let since = published.map(|time| format!(" since {:.10}", time.to_string())).unwrap_or_default();
+    let since = published.map_or_default(|time| format!(" since {:.10}", time.to_string()));
     Prose::new(format!("It has been public{since}, so a packaging mistake is the likely cause. Review the differences to be sure."))
 }
 

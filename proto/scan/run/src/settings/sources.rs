@@ -150,12 +150,12 @@ impl SourceOptions {
 
     /// Returns the private names of the settings that apply.
     pub fn private(&self) -> PrivateScopes {
-        self.stated.get().map(|stated| stated.company.private.clone()).unwrap_or_default()
+        self.stated.get().map_or_default(|stated| stated.company.private.clone())
     }
 
     /// Returns the registries that the settings call public, apart from the private names.
     pub fn public_registries(&self) -> Vec<String> {
-        self.stated.get().map(|stated| stated.company.registries.urls()).unwrap_or_default()
+        self.stated.get().map_or_default(|stated| stated.company.registries.urls())
     }
 
     /// Returns the token files. Of several for one host, the first counts.
@@ -238,7 +238,7 @@ impl SourceOptions {
     /// The settings for git hosts, with the tokens from the environment.
     pub fn forges(&self) -> anyhow::Result<Forges> {
         let forges = Forges::of_environment().with_all_public(&self.git_all_public).with_public(&self.git_public_repository);
-        let forges = forges.with_own(self.stated.get().map(|stated| stated.hosts.clone()).unwrap_or_default());
+        let forges = forges.with_own(self.stated.get().map_or_default(|stated| stated.hosts.clone()));
         forges
             .with_mirror_ends_file(self.git_mirror_ends_file.clone())
             .with_tokens(&self.token_files())

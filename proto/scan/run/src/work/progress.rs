@@ -142,7 +142,7 @@ impl Drop for Line {
 
 /// Returns a release's name and version as people write them, such as `@scope/name@1.0.0`.
 fn label(package: &Purl) -> String {
-    let version = package.version().map(|version| format!("@{version}")).unwrap_or_default();
+    let version = package.version().map_or_default(|version| format!("@{version}"));
     visible(&format!("{}{version}", package.path()))
 }
 

@@ -45,7 +45,7 @@ impl<S: FeedStore> Actor<S> {
         PeerView {
             peer,
             connection,
-            addresses: known.map(|known| known.record.addresses().to_vec()).unwrap_or_default(),
+            addresses: known.map_or_default(|known| known.record.addresses().to_vec()),
             sequence: known.map(|known| known.record.sequence()),
             reached_at: known.and_then(|known| known.reached_at),
             failures: known.map_or(0, |known| known.failures),

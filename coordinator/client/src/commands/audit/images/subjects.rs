@@ -175,7 +175,7 @@ impl Subject {
     }
 
     fn not_read(&self, reason: &str) -> Option<Row> {
-        let place = self.workloads.first().map(|first| format!("; it runs in {}/{}", first.namespace, first.object)).unwrap_or_default();
+        let place = self.workloads.first().map_or_default(|first| format!("; it runs in {}/{}", first.namespace, first.object));
         let Item { file, entry } = Item::unread(Path::new(&self.name), None, format!("{reason}{place}"));
         Row::outside(&file, &entry)
     }

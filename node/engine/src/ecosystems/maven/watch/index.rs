@@ -47,7 +47,7 @@ impl Properties {
         let last = values.get("last-incremental").and_then(|last| last.parse().ok()).ok_or("it names no incremental index")?;
         let published = values.get("timestamp").copied().and_then(seconds).ok_or("it has no valid time")?;
         let kept = values.iter().filter(|(key, _)| key.starts_with("incremental-")).filter_map(|(_, chunk)| chunk.parse().ok());
-        let chain = values.get("chain-id").map(|chain| format!("{chain:.100}")).unwrap_or_default();
+        let chain = values.get("chain-id").map_or_default(|chain| format!("{chain:.100}"));
         Ok(Self { chain, published, last, kept: kept.chain([last]).collect() })
     }
 

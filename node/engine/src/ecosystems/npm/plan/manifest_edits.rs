@@ -41,7 +41,7 @@ pub(super) fn find(project: &Project, published: &Value, assists: &mut Vec<Assis
     if let Some(left_out) = left_out(source, published) {
         assists.push(assist("manifest-fields", &left_out.join(" "), "the release process left out fields that only developers need"));
         edits.left_out = left_out;
-        edits.folder = built_folder(source, published).map(str::to_owned).unwrap_or_default();
+        edits.folder = built_folder(source, published).map_or_default(str::to_owned);
     }
     Some(edits).filter(|edits| *edits != PackageJsonEdits::default())
 }

@@ -60,7 +60,7 @@ pub(super) fn choose(evidence: Evidence<'_>, attempt: Attempt, needs: &Needs<'_>
         assists.push(assist("workflow-node", &other.node.major.to_string(), "the release workflow sets up this node"));
         build = other;
     }
-    let of_packing = Some(pack).filter(|pack| **pack != build && *needs.packer == Packer::Npm).map(Pair::versions).unwrap_or_default();
+    let of_packing = Some(pack).filter(|pack| **pack != build && *needs.packer == Packer::Npm).map_or_default(Pair::versions);
     let mut toolchain = Toolchain { of_build: build.versions(), of_packing, downloads: Vec::new() };
     if let Some(manager) = needs.packer.manager() {
         assists.push(assist("packer", &manager.to_string(), "the published file has the form that it writes"));

@@ -45,7 +45,7 @@ impl Cursor {
     }
 
     fn position(&self) -> Position {
-        let tag = self.tag.as_ref().map(|tag| format!(" {tag}")).unwrap_or_default();
+        let tag = self.tag.as_ref().map_or_default(|tag| format!(" {tag}"));
         Position { number: self.serial, token: format!("{};{};{}{tag}", self.serial, self.listed_at, self.feed_until) }
     }
 

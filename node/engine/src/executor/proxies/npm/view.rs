@@ -97,7 +97,7 @@ mod tests {
     }
 
     fn machine(cutoff: Option<&str>, pins: &[(&str, &str)], scope: Scope) -> (tempfile::TempDir, TimeMachine) {
-        let _ = rustls::crypto::ring::default_provider().install_default();
+        let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
         let folder = tempfile::tempdir().unwrap();
         let pin = |(name, text): &(&str, &str)| (name.parse().unwrap(), [((*text).to_owned(), None)].into());
         let machine = TimeMachine {

@@ -54,7 +54,7 @@ pub fn render(name: &str, files: &[&PublishedFile], accept: &str) -> impl IntoRe
 }
 
 fn address(file: &PublishedFile) -> String {
-    let hex = file.sha256.map(|digest| digest.to_hex()).unwrap_or_default();
+    let hex = file.sha256.map_or_default(|digest| digest.to_hex());
     let mut url: url::Url = url::Url::parse("http://index/").expect("a constant address");
     url.set_path(&format!("/files/{hex}/{}", file.name));
     // A relative address works whatever port the sandbox uses.
@@ -81,7 +81,7 @@ pub fn as_json(name: &str, files: &[&PublishedFile]) -> String {
 pub fn as_html(name: &str, files: &[&PublishedFile]) -> String {
     let mut html = format!("<!DOCTYPE html><html><head><title>{}</title></head><body>\n", escaped(name));
     for file in files {
-        let hex = file.sha256.map(|digest| digest.to_hex()).unwrap_or_default();
+        let hex = file.sha256.map_or_default(|digest| digest.to_hex());
         let requires = file.requires_python.as_deref().map(|text| format!(" data-requires-python=\"{}\"", escaped(text)));
         let (address, name) = (escaped(&address(file)), escaped(file.name.as_str()));
         let _ = writeln!(html, "<a href=\"{address}#sha256={hex}\"{}>{name}</a><br>", requires.unwrap_or_default());

@@ -42,7 +42,7 @@ fn version_in_manifest(npm: &Path) -> Option<String> {
 async fn version_of(node: &Path, script: &[&Path]) -> String {
     let Ok(mut command) = quorate_programs::command(node).map(Command::from) else { return String::new() };
     command.args(script).arg("--version").stdin(Stdio::null()).stderr(Stdio::null()).kill_on_drop(true);
-    let output = command.output().await.map(|output| output.stdout).unwrap_or_default();
+    let output = command.output().await.map_or_default(|output| output.stdout);
     String::from_utf8_lossy(&output).trim().chars().take(40).collect()
 }
 

@@ -86,7 +86,7 @@ impl StandaloneRoute<'_> {
         let Self { engine, release, .. } = *self;
         let build_dir = engine.build_dir()?;
         candidate.lay_out(&build_dir.source()).await?;
-        let folder = release.settings.get(&Field::Directory).map(|folder| format!("{folder}/")).unwrap_or_default();
+        let folder = release.settings.get(&Field::Directory).map_or_default(|folder| format!("{folder}/"));
         let source = build_dir.source().join(&folder);
         let Some((file, mut comparison)) = self.compare_members(candidate, &folder, &source).await? else {
             let refused = record.unbuilt(release, Outcome::NotAttempted { reason: NotAttemptedReason::UnsupportedKind });

@@ -249,7 +249,7 @@ impl ActionComparison {
             source: release.as_ref().map(|release| release.candidate.source.clone()),
             account: Some(account),
             report,
-            checks: release.as_ref().map(|release| FileChecks::of_action(&release.code)).unwrap_or_default(),
+            checks: release.as_ref().map_or_default(|release| FileChecks::of_action(&release.code)),
             action: release.map(Box::new),
             ..Inspection::new(artifact, registry, ruling.withheld_outcome(|| reason).unwrap_or(outcome))
         })

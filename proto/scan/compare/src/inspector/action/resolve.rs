@@ -92,7 +92,7 @@ impl ActionRepository<'_> {
         let leads_here = self.target_of(named).is_some_and(|(target, _)| target == commit) || kind != ReferenceKind::Commit;
         let action = if reach == Reach::Nothing { None } else { Some(self.read(&commit).await?) };
         let kind_of_action = action.as_ref().map(|action| action.committed().kind());
-        let (file, definition) = action.map(|action| (action.file.path, action.definition)).unwrap_or_default();
+        let (file, definition) = action.map_or_default(|action| (action.file.path, action.definition));
         let is_tagged = self.revisions.tags.iter().any(|tag| tag.commit == commit.as_str());
         let is_on_default_branch = reach == Reach::Branch && (is_tagged || self.revisions.is_on_default_branch(commit.as_str()).await?);
         let of_prefixed_tag =

@@ -25,7 +25,7 @@ struct Machine {
 
 impl Machine {
     fn new(rule: fn(&ActionHost) -> String) -> Self {
-        let _ = rustls::crypto::ring::default_provider().install_default();
+        let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
         let host = ActionHost::new();
         let cache = tempfile::tempdir().unwrap();
         let services = Services {

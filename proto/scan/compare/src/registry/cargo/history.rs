@@ -32,7 +32,7 @@ impl PackageRegistry for CrateRegistry {
     async fn entry_fields(&self, release: &Release<Facts>, published: &Contents) -> Result<Vec<Field>, ListError> {
         let lines = self.lines(&self.client_for(&release.package).await?, &release.package, JUST_LISTED).await?;
         let own = lines.iter().find(|line| line.version == release.facts.version);
-        Ok(own.map(|line| only_indexed(&line.text, published, is_same_range)).unwrap_or_default())
+        Ok(own.map_or_default(|line| only_indexed(&line.text, published, is_same_range)))
     }
 
     async fn history(&self, release: &Release<Facts>) -> Result<ReleaseList<Listed<Listing>>, ListError> {

@@ -71,7 +71,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_page_counts_with_any_status_and_is_given_up_after_a_day() {
-        let _ = rustls::crypto::ring::default_provider().install_default();
+        let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
         let base = format!("http://{}", listener.local_addr().unwrap());
         // The server takes the status from the path and echoes the path as the body: `/404/text` returns status 404.

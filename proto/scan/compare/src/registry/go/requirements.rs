@@ -166,6 +166,6 @@ impl Archive {
 fn requirements<'a>(lines: impl Iterator<Item = &'a str>) -> Vec<Module> {
     let is_replacement = |line: &&str| line.split("//").next().is_some_and(|directive| directive.contains("=>"));
     let text = lines.filter(|line| !is_replacement(line)).collect::<Vec<_>>().join("\n");
-    let entries = quorate_lockfile::read(MANIFEST, text.as_bytes()).map(|reading| reading.entries).unwrap_or_default();
+    let entries = quorate_lockfile::read(MANIFEST, text.as_bytes()).map_or_default(|reading| reading.entries);
     entries.into_iter().filter_map(|entry| Module::of(&entry.purl?).ok()).collect()
 }

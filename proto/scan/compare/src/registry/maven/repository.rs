@@ -234,7 +234,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_jar_is_dated_without_its_content_and_downloaded_again_only_if_it_was_replaced() {
-        let _ = rustls::crypto::ring::default_provider().install_default();
+        let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
         let (jar, methods) = (Arc::new(Mutex::new("one")), Arc::new(Mutex::new(Vec::new())));
         let (content, asked) = (Arc::clone(&jar), Arc::clone(&methods));
         let serve = move |method: Method, uri: Uri| {

@@ -108,7 +108,7 @@ pub fn choose(packument: &Packument, wanted: Option<&FileName>, package: &Purl, 
     };
     let published_at = packument.times.get(&text).copied();
     let newest = packument.tags.get("latest").and_then(|latest| packument.versions.get(latest));
-    let later_repository = newest.map(|newest| newest.repository.clone()).unwrap_or_default();
+    let later_repository = newest.map_or_default(|newest| newest.repository.clone());
     Ok(Published { name, version, entry: entry.clone(), tarball, file, published_at, later_repository })
 }
 

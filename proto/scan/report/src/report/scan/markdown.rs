@@ -82,7 +82,7 @@ fn section(package: Scanned<'_>) -> String {
 fn warning_section(warnings: &Warnings<'_>) -> String {
     let mut text = format!("\n### WARN: {}\n\n", warnings.headline);
     for (finding, places) in warnings.findings.iter().take(FOLDED_MAX) {
-        let replacement = finding.replacement.as_ref().map(|line| format!(" Pin it with {}", code_span(line))).unwrap_or_default();
+        let replacement = finding.replacement.as_ref().map_or_default(|line| format!(" Pin it with {}", code_span(line)));
         let _ = writeln!(text, "- In {}: {}{replacement}", cell(&actions::place_list(places)), finding.message.for_markdown());
     }
     if warnings.findings.len() > FOLDED_MAX {
@@ -106,7 +106,7 @@ fn table(packages: &[Scanned<'_>]) -> String {
     let mut text = "\n| package | version | result | risk signals | commits |\n|---|---|---|---|---|\n".to_owned();
     for package in packages.iter().take(FOLDED_MAX) {
         let signals: Vec<_> = package.assessment.signals.iter().map(|signal| word(&signal.kind)).collect();
-        let between = package.row.review.as_ref().and_then(|review| review.commits.as_ref()).map(commits).unwrap_or_default();
+        let between = package.row.review.as_ref().and_then(|review| review.commits.as_ref()).map_or_default(commits);
         let versions = package.versions().for_markdown();
         let _ = writeln!(text, "| {} | {versions} | {} | {} | {between} |", cell(&package.name()), result(*package), signals.join(", "));
     }

@@ -204,7 +204,7 @@ impl<'a> Summary<'a> {
     fn list(&self, mut text: Prose, packages: &[Scanned<'_>]) -> Option<Prose> {
         let named_max = if self.report.since.is_some() { packages.len() } else { NAMED_MAX };
         for (place, package) in packages.iter().take(named_max).enumerate() {
-            let kind = package.assessment.unchecked_kind.map(|kind| format!(" ({kind})")).unwrap_or_default();
+            let kind = package.assessment.unchecked_kind.map_or_default(|kind| format!(" ({kind})"));
             text = text.then(if place == 0 { "" } else { ", " }).quoting(package.name_at_version()).then(kind);
         }
         match packages.len().saturating_sub(named_max) {

@@ -221,7 +221,7 @@ impl<'a> Trace<'a> {
     fn load(&mut self, by: &'a Entry, written: &str) -> Vec<&'a Entry> {
         // An ES module reads the path as a URL, in which these characters lead to another file.
         let path = joined(parent(&by.path), written).filter(|_| !written.contains(['%', '?', '#']));
-        let found = path.as_deref().map(|path| self.tree.modules(path)).unwrap_or_default();
+        let found = path.as_deref().map_or_default(|path| self.tree.modules(path));
         // The `package.json` of a directory can name any file as its module.
         let has_manifest = path.is_some_and(|path| !kinds::is_dependency(&path) && !self.tree.at(&child(&path, "package.json")).is_empty());
         if found.is_empty() || has_manifest {

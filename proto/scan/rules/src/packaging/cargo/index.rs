@@ -42,7 +42,7 @@ struct Dependency {
 pub fn only_indexed(line: &str, published: &Contents, is_same_range: fn(&str, &str) -> bool) -> Vec<Field> {
     let manifest = published.members.iter().find(|member| member.path == MANIFEST).and_then(published_manifest);
     let both = serde_json::from_str(line).ok().zip(manifest);
-    both.map(|(line, manifest)| mismatches(line, &manifest, is_same_range)).unwrap_or_default()
+    both.map_or_default(|(line, manifest)| mismatches(line, &manifest, is_same_range))
 }
 
 fn mismatches(line: Line, manifest: &Table, is_same_range: fn(&str, &str) -> bool) -> Vec<Field> {

@@ -199,7 +199,7 @@ fn children<'a, 'i>(node: Node<'a, 'i>, name: &'static str) -> impl Iterator<Ite
 }
 
 fn text_of(node: Node, name: &'static str) -> String {
-    children(node, name).last().map(content).unwrap_or_default()
+    children(node, name).last().map_or_default(content)
 }
 
 /// Returns the text of an element. All its text nodes are joined, because an XML comment can split the text.

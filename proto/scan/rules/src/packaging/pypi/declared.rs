@@ -198,8 +198,8 @@ fn backend_requirements(source: &Manifests, pyproject: &Value) -> Vec<Requiremen
 fn poetry_url(constraint: &Value) -> String {
     let text = |key: &str| constraint.get(key).and_then(Value::as_str);
     let Some(repository) = text("git") else { return text("url").unwrap_or_default().to_owned() };
-    let reference = ["branch", "tag", "rev"].into_iter().find_map(text).map(|name| format!("@{name}")).unwrap_or_default();
-    let directory = text("subdirectory").map(|path| format!("#subdirectory={path}")).unwrap_or_default();
+    let reference = ["branch", "tag", "rev"].into_iter().find_map(text).map_or_default(|name| format!("@{name}"));
+    let directory = text("subdirectory").map_or_default(|path| format!("#subdirectory={path}"));
     format!("git+{repository}{reference}{directory}")
 }
 

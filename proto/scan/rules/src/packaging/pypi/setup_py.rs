@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 
 use ruff_python_ast::visitor::{self, Visitor};
-use ruff_python_ast::{Expr, ExprCall, FStringPart, Keyword, Stmt};
+use ruff_python_ast::{Expr, ExprCall, FStringPartRef, Keyword, Stmt};
 
 use crate::syntax::python::{items, last_name, read_module};
 
@@ -195,10 +195,10 @@ impl Candidates<'_> {
 }
 
 /// Returns a part of an f-string with `{}` in place of each expression.
-fn with_braces(part: &FStringPart) -> String {
+fn with_braces(part: FStringPartRef<'_>) -> String {
     match part {
-        FStringPart::Literal(string) => string.value.to_string(),
-        FStringPart::FString(template) => {
+        FStringPartRef::Literal(string) => string.value.to_string(),
+        FStringPartRef::FString(template) => {
             template.elements.iter().map(|element| element.as_literal().map_or("{}", |literal| &literal.value)).collect()
         }
     }

@@ -131,7 +131,7 @@ impl Reference<'_> {
     /// Returns the line that pins the action to `commit`, or `None` if the reference is in another action, which the project cannot edit.
     fn pinning_line(self, commit: &CommitId, tag: Option<&str>) -> Option<String> {
         let name = self.action.reference().filter(|_| self.action.used_by().is_empty())?.name();
-        let comment = tag.map(|tag| format!(" # {tag}")).unwrap_or_default();
+        let comment = tag.map_or_default(|tag| format!(" # {tag}"));
         Some(format!("uses: {name}@{commit}{comment}"))
     }
 

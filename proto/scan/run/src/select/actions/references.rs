@@ -118,7 +118,7 @@ impl References {
 
     /// Returns the problems that stop an action, whatever is known about its commit.
     pub(crate) fn problems(&self, entry: &Entry) -> Vec<Problem> {
-        self.reference(entry).map(Reference::problems).unwrap_or_default()
+        self.reference(entry).map_or_default(Reference::problems)
     }
 
     /// Describes the reference of an action for a report. Returns `None` for a package.
@@ -130,7 +130,7 @@ impl References {
         report.commit = action.commit().map(ToString::to_string);
         report.used_by = action.used_by().iter().map(ToString::to_string).collect();
         report.cannot_see_moves = self.answer(entry).is_some_and(|answer| answer.as_ref().is_ok_and(|answer| !answer.can_see_moves));
-        report.findings = self.reference(entry).map(Reference::findings).unwrap_or_default();
+        report.findings = self.reference(entry).map_or_default(Reference::findings);
         Some(report)
     }
 }
