@@ -4,10 +4,9 @@ import base64
 import hashlib
 import io
 import tarfile
+import tomllib
 import zipfile
 from pathlib import Path
-
-import tomllib
 
 PROJECT = tomllib.loads(Path("pyproject.toml").read_text())["project"]
 TOP = f"demo-{PROJECT['version']}"
