@@ -22,6 +22,7 @@ use anyhow::Context as _;
 use clap::{Parser, ValueEnum};
 use quorate_devnet::upstream::Upstream;
 use quorate_proto::Purl;
+use sha2_previous as _;
 use tokio::signal::unix::{SignalKind, signal};
 
 use crate::network::Network;

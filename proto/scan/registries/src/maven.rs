@@ -19,6 +19,9 @@ pub const FOLLOW_WARNING: &str = "Maven Central publishes its index about once a
     through a repository manager of your own, and list the packages that you need sooner";
 /// The file in which Maven keeps its default repository, within its library `maven-model-builder`.
 const SUPER_POM: &str = "org/apache/maven/model/pom-4.0.0.xml";
+/// Since Maven 3.10, that file only names a property. This class of the same library has its default, which this variable replaces.
+const INTERPOLATOR: &str = "org/apache/maven/model/interpolation/ModelInterpolator.class";
+const CENTRAL_VARIABLE: &str = "MAVEN_REPO_CENTRAL";
 /// The name of the default repository.
 const CENTRAL: &str = "central";
 
@@ -78,10 +81,13 @@ fn text(node: Node<'_, '_>, name: &str) -> Option<String> {
 }
 
 fn built_in(installation: &Path) -> Option<String> {
-    let pom = String::from_utf8(distributions::library_file(installation, "maven-model-builder", SUPER_POM)?).ok()?;
+    let read = |name| distributions::library_file(installation, "maven-model-builder", name);
+    let pom = String::from_utf8(read(SUPER_POM)?).ok()?;
     let document = Document::parse(&pom).ok()?;
     let central = elements(&document, "repository").find(|repository| text(*repository, "id").as_deref() == Some(CENTRAL))?;
-    text(central, "url")
+    let of_variable = || std::env::var(CENTRAL_VARIABLE).ok().filter(|address| !address.is_empty());
+    let stated = text(central, "url").filter(|address| !address.is_empty());
+    stated.or_else(of_variable).or_else(|| distributions::central_in_class(&read(INTERPOLATOR)?))
 }
 
 #[cfg(test)]

@@ -33,8 +33,9 @@ const FOR_DISPLAY: Limits = Limits { bytes: 6 << 20, work: 32 << 20 };
 const STACK_BYTES_MIN: usize = 64 << 20;
 /// The stack for each byte of a file, because one byte such as `!` can add a level to the syntax tree.
 ///
-/// An unoptimised build needs up to 2,530 bytes, for a run of `@`. The stack is only reserved, so an ordinary file uses no memory for it.
-const STACK_BYTES_PER_BYTE: usize = if cfg!(debug_assertions) { 3 << 10 } else { 1 << 10 };
+/// A run of `@ ` needs the most: about 510 bytes in an optimised build, and 1,270 in an unoptimised one. The stack is only reserved, so an
+/// ordinary file uses no memory for it.
+const STACK_BYTES_PER_BYTE: usize = if cfg!(debug_assertions) { 2 << 10 } else { 1 << 10 };
 
 #[derive(Clone, Copy)]
 struct Limits {

@@ -17,7 +17,7 @@ use crate::platform::directory_in;
 /// The class with Gradle's constant `MAVEN_CENTRAL_URL`, in its library `gradle-core-api`.
 const GRADLE_CLASS: &str = "org/gradle/api/artifacts/ArtifactRepositoryContainer.class";
 /// The path of that URL. The class also has the URL of another repository, with a longer path.
-const CENTRAL_PATH: &str = "/maven2/";
+const CENTRAL_PATH: &str = "/maven2";
 /// The tag of a string in a class file's constant pool. Its length follows in two bytes.
 const STRING_TAG: u8 = 1;
 const LIBRARY_FILE_BYTES_MAX: u64 = 1 << 20;
@@ -74,12 +74,12 @@ pub(super) fn library_file(distribution: &Path, library: &str, name: &str) -> Op
 }
 
 /// Finds the default repository's URL among the string constants of a class file.
-fn central_in_class(class: &[u8]) -> Option<String> {
+pub(super) fn central_in_class(class: &[u8]) -> Option<String> {
     (0..class.len()).find_map(|start| {
         let &[STRING_TAG, high, low, ref rest @ ..] = &class[start..] else { return None };
         let constant = rest.get(..usize::from(u16::from_be_bytes([high, low]))).filter(|text| text.starts_with(b"https://"))?;
         let url = Url::parse(std::str::from_utf8(constant).ok()?).ok()?;
-        (url.path() == CENTRAL_PATH).then(|| url.into())
+        (url.path().trim_end_matches('/') == CENTRAL_PATH).then(|| url.into())
     })
 }
 
@@ -117,6 +117,17 @@ mod tests {
         write_jar(&libraries.join("gradle-core-api-extensions-9.3.1.jar"), "Other.class", b"");
         assert_eq!(found_below(user_directory.path()).as_deref(), Some("https://registry.example/maven2/"));
         assert_eq!(central_in_class(&class[..class.len() - 1]), None);
+    }
+
+    #[test]
+    fn a_maven_whose_pom_only_names_a_property_has_the_address_in_a_class() {
+        let (maven, address) = (tempfile::tempdir().unwrap(), "https://registry.example/maven2");
+        let pom = b"<project><repository><id>central</id><url>${maven.repo.central}</url></repository></project>";
+        write_jar(&maven.path().join("lib/maven-model-builder-3.10.jar"), super::super::SUPER_POM, pom);
+        assert_eq!(address_in(maven.path()), None);
+        let class = [&[STRING_TAG, 0, u8::try_from(address.len()).unwrap()], address.as_bytes()].concat();
+        write_jar(&maven.path().join("lib/maven-model-builder-classes.jar"), super::super::INTERPOLATOR, &class);
+        assert_eq!(address_in(maven.path()).as_deref(), Some(address));
     }
 
     #[test]

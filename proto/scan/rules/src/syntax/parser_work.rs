@@ -12,6 +12,8 @@ use std::collections::BTreeSet;
 const DEPTH_MAX: usize = 256;
 /// The most `<` and `?` that may be open in one TypeScript expression.
 const OPERATORS_MAX: u64 = 256;
+/// The most `@@` in a file. They are valid only in strings and comments, and in code they take more stack than any other two bytes.
+const DOUBLE_DECORATORS_MAX: usize = 4096;
 /// The keywords after which an expression can begin.
 const BEFORE_EXPRESSIONS: [&str; 16] = [
     "await",
@@ -75,6 +77,9 @@ enum Step {
 ///
 /// `text` must have no line terminators other than `\n` and `\r`.
 pub(super) fn is_within(work_max: u64, text: &[u8], is_typescript: bool) -> bool {
+    if text.array_windows().filter(|pair| *pair == b"@@").count() > DOUBLE_DECORATORS_MAX {
+        return false;
+    }
     let start = if text.starts_with(b"#!") { line_end(text, 0) } else { 0 };
     let mut readings =
         BTreeSet::from([Reading { at: start, has_closed_expression: false, innermost: Level::new(0, 1), enclosing: Vec::new() }]);

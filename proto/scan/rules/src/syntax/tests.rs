@@ -228,7 +228,9 @@ fn deep_nesting_does_not_overflow_the_stack() {
         assert!(!parses(path, &piece.repeat(1 << 20)), "{path}: {piece}");
     }
     // These inputs need the most stack for their size: the first in the parser, and the second in everything that walks the tree.
-    assert!(!parses("a.js", &"@".repeat(FOR_FACTS.bytes)));
+    for decorator in ["@", "@ ", "@@ "] {
+        assert!(!parses("a.js", &decorator.repeat(FOR_FACTS.bytes / decorator.len())));
+    }
     let deepest = format!("{}a", "!".repeat(FOR_FACTS.bytes - 1));
     assert!(formatted("a.js", deepest.as_bytes()).is_some());
 }
