@@ -56,7 +56,7 @@ def build_sdist(out: str, *_: object) -> str:
     top = f"{setting('name')}-{setting('version')}"
     paths = (path for path in Path().rglob("*") if path.is_file() and not {".git", "__pycache__"} & set(path.parts))
     files = {str(path): path.read_bytes() for path in paths} | {"PKG-INFO": metadata()}
-    with gzip.GzipFile(f"{out}/{top}.tar.gz", "wb", mtime=0) as packed, tarfile.open(fileobj=packed, mode="w") as archive:
+    with gzip.GzipFile(f"{out}/{top}.tar.gz", "wb", 9, mtime=0) as packed, tarfile.open(fileobj=packed, mode="w") as archive:
         for path, content in sorted(files.items()):
             member = tarfile.TarInfo(f"{top}/{path}")
             member.size = len(content)

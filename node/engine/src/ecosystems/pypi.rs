@@ -136,8 +136,12 @@ impl Pypi {
     /// Returns the version of Python for an attempt, and whether the release workflow has chosen it.
     async fn python(&self, release: &Release<Facts>, hints: &Hints, toolchain: Toolchain) -> Result<(String, bool), BuildError> {
         let machine = &self.executor.tool_sources.machine_python().await?.version;
-        let needs =
-            Needs { requires: release.facts.metadata.requires_python.as_deref(), file: release.file.as_str(), hinted: hints.python };
+        let needs = Needs {
+            requires: release.facts.metadata.requires_python.as_deref(),
+            file: release.file.as_str(),
+            hinted: hints.python,
+            released_at: Self::released_at(release),
+        };
         let minor = if toolchain == Toolchain::OfWorkflowWithPython { hints.python } else { needs.instead_of(machine) };
         Ok(minor.map_or_else(|| (machine.clone(), false), |minor| (format!("3.{minor}"), Some(minor) == hints.python)))
     }

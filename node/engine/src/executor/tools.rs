@@ -163,6 +163,8 @@ impl Tools {
         variables.extend(self.jdk.iter().map(|jdk| ("JAVA_HOME".to_owned(), jdk.home.to_string_lossy().into_owned())));
         let node = self.node.iter().filter_map(|node| node.build.node.parent().map(PathBuf::from));
         let own = node.chain(self.cargo.iter().flat_map(|cargo| cargo.path.clone())).chain(self.jdk.iter().map(|jdk| jdk.home.join("bin")));
+        // The system's directories keep their order. A node in one of them is found by its link in the tools.
+        let own = own.filter(|folder| std::env::split_paths(SYSTEM_PATH).all(|system| system != *folder));
         let own: String = own.flat_map(|folder| [folder.to_string_lossy().into_owned(), ":".to_owned()]).collect();
         // A build image has a `PATH` of its own.
         variables.extend((!own.is_empty()).then(|| ("PATH".to_owned(), format!("{TOOLS}/bin:{own}{SYSTEM_PATH}"))));

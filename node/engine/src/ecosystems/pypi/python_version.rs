@@ -1,8 +1,13 @@
 //! Chooses the Python of a build: the machine's own if the release runs on it, else another version. Pure.
 
 use pep440_rs::{Version, VersionSpecifiers};
+use quorate_proto::Timestamp;
 
 use crate::executor::toolchains::python::MINORS;
+
+/// The last minor version with `distutils` and `imp`, and the day on which the next one came out. Build tools from before that day need them.
+const LAST_WITH_DISTUTILS: u64 = 11;
+const DISTUTILS_END: i64 = 1_696_204_800;
 
 /// What a release says about its Python.
 #[derive(Clone, Copy, Debug)]
@@ -13,6 +18,8 @@ pub(super) struct Needs<'a> {
     pub file: &'a str,
     /// The minor version in the release workflow.
     pub hinted: Option<u64>,
+    /// When the release came out, which is the day of its build tools.
+    pub released_at: Option<Timestamp>,
 }
 
 impl Needs<'_> {
@@ -35,7 +42,8 @@ impl Needs<'_> {
             _ => true,
         };
         let requires = self.requires.and_then(|text| text.parse::<VersionSpecifiers>().ok());
-        tags.split('.').any(fits) && requires.is_none_or(|allowed| allowed.contains(python))
+        let runs_tools = minor <= LAST_WITH_DISTUTILS || self.released_at.is_none_or(|at| at.unix_seconds() >= DISTUTILS_END);
+        tags.split('.').any(fits) && requires.is_none_or(|allowed| allowed.contains(python)) && runs_tools
     }
 }
 
@@ -58,7 +66,23 @@ mod tests {
             (">=3", "a-1-cp310-none-any.whl", Some(12), Some(10)),
             (">=3", "a-1-cp39-abi3-linux_x86_64.whl", None, None),
         ] {
-            assert_eq!(Needs { requires: Some(requires), file, hinted }.instead_of("3.11.7"), expected, "{requires} {file}");
+            assert_eq!(
+                Needs { requires: Some(requires), file, hinted, released_at: None }.instead_of("3.11.7"),
+                expected,
+                "{requires} {file}"
+            );
         }
+    }
+
+    #[test]
+    fn a_release_from_before_python_3_12_gets_a_python_that_runs_its_build_tools() {
+        let chosen = |seconds, hinted, machine| {
+            let released_at = Some(Timestamp::from_unix_seconds(seconds));
+            Needs { requires: None, file: "a-1-py3-none-any.whl", hinted, released_at }.instead_of(machine)
+        };
+        assert_eq!(chosen(DISTUTILS_END - 1, None, "3.15.1"), Some(11));
+        assert_eq!(chosen(DISTUTILS_END - 1, Some(9), "3.15.1"), Some(9));
+        assert_eq!(chosen(DISTUTILS_END - 1, None, "3.10.4"), None);
+        assert_eq!(chosen(DISTUTILS_END, None, "3.15.1"), None);
     }
 }
