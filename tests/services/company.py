@@ -117,7 +117,7 @@ class Company:
         directory = self.root / "gitea"
         write(directory, {"app.ini": GITEA_SETTINGS.format(directory=directory, url=GITEA)})
         certify = "openssl req -x509 -days 90 -nodes -newkey ec -pkeyopt ec_paramgen_curve:P-256"
-        self.run(f"{certify} -subj /CN=authority -keyout ca.key -out ca.pem")
+        self.run(f"{certify} -subj /CN=authority -keyout ca.key -out ca.pem -addext keyUsage=keyCertSign")
         extensions = "-addext basicConstraints=CA:FALSE -addext subjectAltName=DNS:git.corp.example"
         self.run(f"{certify} -subj /CN=server -keyout gitea/host.key -out gitea/host.pem -CA ca.pem -CAkey ca.key {extensions}")
         # The target directory may be in a home directory that other users cannot enter.

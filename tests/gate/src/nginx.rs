@@ -58,7 +58,8 @@ impl Drop for Nginx {
 /// Makes a certificate authority, and returns its file with the settings of a server that it vouches for.
 pub(crate) fn authority(folder: &Path) -> anyhow::Result<(PathBuf, String)> {
     const SCRIPT: &str = "new() { openssl req -x509 -newkey rsa:2048 -nodes -days 2 \"$@\"; }
-        new -subj /CN=own -keyout own.key -out own.pem && new -subj /CN=localhost -CA own.pem -CAkey own.key -keyout server.key -out server.pem \
+        new -subj /CN=own -keyout own.key -out own.pem -addext keyUsage=keyCertSign &&
+        new -subj /CN=localhost -CA own.pem -CAkey own.key -keyout server.key -out server.pem \
         -addext subjectAltName=IP:127.0.0.1 -addext basicConstraints=critical,CA:FALSE";
     let made = Command::new("bash").args(["-c", SCRIPT]).current_dir(folder).output()?;
     ensure!(made.status.success(), "there is no certificate: {}", text(&made));

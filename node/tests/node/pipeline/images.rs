@@ -69,7 +69,7 @@ fn published(code: &str, platform: Platform) -> Wheel {
 /// The wheel of the source in a folder, from a compiler with these flags.
 fn compiled(folder: &Path, flags: &str) -> Wheel {
     fs::write(folder.join("helper.py"), HELPER).unwrap();
-    script(&folder.join("bin/cc"), &format!("exec gcc {flags} -fdebug-prefix-map=\"$PWD\"=/project \"$@\""));
+    script(&folder.join("bin/cc"), &format!("exec /usr/bin/gcc {flags} -fdebug-prefix-map=\"$PWD\"=/project \"$@\""));
     let path = format!("{}/bin:{}", folder.display(), std::env::var("PATH").unwrap());
     let mut python = Command::new("python3");
     let name = run(python.args(["-c", "import backend; print(backend.build_wheel('.'))"]).env("PATH", path).current_dir(folder));

@@ -11,6 +11,9 @@ from importlib.metadata import distribution
 
 import pip
 
+# A compiler elsewhere may be a wrapper, which does not work without the rest of its installation.
+SYSTEM_PATH = "/usr/bin:/bin"
+
 major, minor = sys.version_info[:2]
 root, name = sys.argv[1], f"python{major}.{minor}"
 programs: list[str] = []
@@ -29,9 +32,9 @@ def said(*command: str) -> str:
 
 copy(shutil.which("sh"), "/bin/sh")
 for tool in "gcc", "as", "ld", "rm", "mkdir", "cp":
-    copy(shutil.which(tool), "/usr/bin/" + tool)
+    copy(shutil.which(tool, path=SYSTEM_PATH), "/usr/bin/" + tool)
 for part in "cc1", "collect2":
-    path = os.path.normpath(said("gcc", "-print-prog-name=" + part))
+    path = os.path.normpath(said(shutil.which("gcc", path=SYSTEM_PATH) or "gcc", "-print-prog-name=" + part))
     copy(path, path)
 
 copy(os.path.realpath(getattr(sys, "_base_executable", sys.executable)), "/opt/_internal/bin/" + name)
@@ -45,9 +48,8 @@ with open(library + "/pip.dist-info/METADATA", "w") as file:
 
 needed = said("ldd", *programs, *glob.glob(library + "/lib-dynload/*.so"))
 for soname, path in set(re.findall(r"(\S+) => (/\S+)", needed)):
-    # The node needs this library, and must bring its own.
-    if not soname.startswith("libgcc_s"):
-        copy(path, "/usr/lib/" + soname)
+    # The node needs libgcc_s and must bring its own, so that library goes where only Python looks.
+    copy(path, ("/opt/_internal/lib/" if soname.startswith("libgcc_s") else "/usr/lib/") + soname)
 for loader in set(re.findall(r"^\s+(/\S+) \(", needed, re.M)):
     copy(loader, loader)
 
