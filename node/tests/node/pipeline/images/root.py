@@ -46,10 +46,11 @@ os.mkdir(library + "/pip.dist-info")
 with open(library + "/pip.dist-info/METADATA", "w") as file:
     file.write(f"Name: pip\nVersion: {distribution('pip').version}\n")
 
-needed = said("ldd", *programs, *glob.glob(library + "/lib-dynload/*.so"))
+needed = said("ldd", *programs, *glob.glob(sysconfig.get_path("stdlib") + "/lib-dynload/*.so"))
 for soname, path in set(re.findall(r"(\S+) => (/\S+)", needed)):
-    # The node needs libgcc_s and must bring its own, so that library goes where only Python looks.
-    copy(path, ("/opt/_internal/lib/" if soname.startswith("libgcc_s") else "/usr/lib/") + soname)
+    # Python's own libraries go where only Python looks. So does libgcc_s, because the node needs it and must bring its own.
+    is_of_python = soname.startswith("libgcc_s") or "/lib-dynload/" in path
+    copy(path, ("/opt/_internal/lib/" if is_of_python else "/usr/lib/") + soname)
 for loader in set(re.findall(r"^\s+(/\S+) \(", needed, re.M)):
     copy(loader, loader)
 
