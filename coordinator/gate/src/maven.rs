@@ -18,7 +18,7 @@ use url::Url;
 use crate::decide::Offer;
 use crate::files::Origin;
 use crate::gate::{Asked, Gate};
-use crate::refusal::{missing, unavailable};
+use crate::refusal::{as_problem, missing, unavailable};
 
 /// Endings of files that name the dependencies of a release.
 const DESCRIPTIONS: [&str; 2] = ["pom", "module"];
@@ -34,7 +34,8 @@ struct Maven {
 
 /// The routes below the address of the gate's Maven repository.
 pub(crate) fn routes(gate: Arc<Gate>, repository: Url) -> Router {
-    Router::new().route("/{*path}", get(any)).with_state(Maven { gate, repository: with_slash(repository) })
+    let answer = |maven, path, asked| async { as_problem(any(maven, path, asked).await) };
+    Router::new().route("/{*path}", get(answer)).with_state(Maven { gate, repository: with_slash(repository) })
 }
 
 async fn any(State(mut maven): State<Maven>, Path(path): Path<String>, asked: Asked) -> Response {

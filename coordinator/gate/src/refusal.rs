@@ -60,6 +60,17 @@ fn answer(status: StatusCode, reason: &str) -> Response {
     response
 }
 
+/// Gives a refusal the form of RFC 9457, because Maven shows no other reason since version 3.10.
+pub(crate) fn as_problem(mut response: Response) -> Response {
+    if let Some(phrase) = response.extensions().get::<ReasonPhrase>() {
+        let line = String::from_utf8_lossy(phrase.as_bytes());
+        let body = serde_json::json!({ "status": response.status().as_u16(), "detail": line, "error": line }).to_string();
+        *response.body_mut() = Body::from(body);
+        response.headers_mut().insert(header::CONTENT_TYPE, HeaderValue::from_static("application/problem+json"));
+    }
+    response
+}
+
 /// One line of printable ASCII. Some clients drop a reason with other characters.
 fn plain(reason: &str) -> String {
     let text: String = format!("quorate: {reason}").chars().map(|c| if c == ' ' || c.is_ascii_graphic() { c } else { '?' }).collect();
