@@ -134,3 +134,10 @@ fn the_cooldown_of_a_go_module_starts_at_the_first_commit_that_pinned_it() {
     assert_eq!(scan(&world, &["--since=HEAD~1"]).0, Some(3));
     assert_eq!(scan(&world, &["--no-config"]).0, Some(3));
 }
+
+#[test]
+fn a_release_that_is_only_too_new_needs_no_review() {
+    let (world, _) = World::upgraded(Lock::Npm);
+    let (code, screen, notes) = scan_changes(&world, &["--min-age=150d"]);
+    assert!(code == Some(3) && screen.contains("you only need to wait") && !screen.contains("somebody has reviewed"), "{screen}{notes}");
+}

@@ -100,6 +100,9 @@ fn of_hold(decided: &Decided<'_>, file: Option<&CheckedFile>) -> Option<String> 
         RowState::NotRead => "Fix the cause and scan again, or skip the file with --exclude.",
         _ if decided.lacks_rebuild => "With --require rebuilt, it cannot pass or be accepted until a rebuild verifies it.",
         RowState::Unknown | RowState::Partly => return None,
+        _ if decided.clause() == Some(Clause::Fresh) => {
+            return Some(format!("Every new release has this cooldown, so you only need to wait. {}", end_of_hold(decided, file)));
+        }
         _ => return Some(format!("{} {}", review_first(decided), end_of_hold(decided, file))),
     };
     Some(words.to_owned())
