@@ -11,6 +11,8 @@ pub mod resolve;
 pub mod watch;
 
 use std::collections::BTreeSet;
+use std::fs::File;
+use std::io::Read as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -54,6 +56,8 @@ use javascript::JavaScript;
 use plan::{Attempt, Basis, Generator, Route, Toolchain};
 use proxy::Withheld;
 use python_version::Needs;
+
+const GZIP_HEADER_BYTES: u64 = 10;
 
 /// The `PyPI` ecosystem.
 #[derive(Debug)]
@@ -136,7 +140,10 @@ impl Pypi {
     /// Returns the version of Python for an attempt, and whether the release workflow has chosen it.
     async fn python(&self, release: &Release<Facts>, hints: &Hints, toolchain: Toolchain) -> Result<(String, bool), BuildError> {
         let machine = &self.executor.tool_sources.machine_python().await?.version;
+        let mut header = Vec::new();
+        File::open(&release.path)?.take(GZIP_HEADER_BYTES).read_to_end(&mut header)?;
         let needs = Needs {
+            header: &header,
             requires: release.facts.metadata.requires_python.as_deref(),
             file: release.file.as_str(),
             hinted: hints.python,

@@ -9,6 +9,12 @@ use crate::executor::toolchains::python::MINORS;
 const LAST_WITH_DISTUTILS: u64 = 11;
 const DISTUTILS_END: i64 = 1_696_204_800;
 
+/// The last minor version whose `gzip` and `tarfile` use the best compression by default.
+const LAST_WITH_BEST_COMPRESSION: u64 = 14;
+
+/// The minor version on GitHub's Linux runners, which builds a release whose workflow names none.
+const OF_RUNNERS: u64 = 12;
+
 /// What a release says about its Python.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Needs<'a> {
@@ -20,6 +26,8 @@ pub(super) struct Needs<'a> {
     pub hinted: Option<u64>,
     /// When the release came out, which is the day of its build tools.
     pub released_at: Option<Timestamp>,
+    /// The first bytes of the published file.
+    pub header: &'a [u8],
 }
 
 impl Needs<'_> {
@@ -27,9 +35,13 @@ impl Needs<'_> {
     pub(super) fn instead_of(&self, machine: &str) -> Option<u64> {
         let machine: Version = machine.parse().ok()?;
         let own = *machine.release().get(1)?;
-        let fits = |minor: &u64| self.allows(&Version::new([3, *minor, 99]));
-        let nearest = || MINORS.filter(fits).min_by_key(|minor| minor.abs_diff(own));
-        if self.allows(&machine) { None } else { self.hinted.filter(|minor| MINORS.contains(minor) && fits(minor)).or_else(nearest) }
+        let newest = self.newest_of_publisher();
+        if own <= newest && self.allows(&machine) {
+            return None;
+        }
+        let fits = |minor: &u64| MINORS.contains(minor) && self.allows(&Version::new([3, *minor, 99]));
+        let nearest = || MINORS.filter(fits).min_by_key(|minor| (*minor > newest, minor.abs_diff(OF_RUNNERS)));
+        self.hinted.filter(|minor| *minor <= newest && fits(minor)).or_else(nearest).filter(|minor| *minor != own)
     }
 
     fn allows(&self, python: &Version) -> bool {
@@ -42,14 +54,26 @@ impl Needs<'_> {
             _ => true,
         };
         let requires = self.requires.and_then(|text| text.parse::<VersionSpecifiers>().ok());
-        let runs_tools = minor <= LAST_WITH_DISTUTILS || self.released_at.is_none_or(|at| at.unix_seconds() >= DISTUTILS_END);
-        tags.split('.').any(fits) && requires.is_none_or(|allowed| allowed.contains(python)) && runs_tools
+        tags.split('.').any(fits) && requires.is_none_or(|allowed| allowed.contains(python))
+    }
+
+    /// Returns the newest minor version that can have made the published file.
+    fn newest_of_publisher(&self) -> u64 {
+        match self.header {
+            _ if self.released_at.is_some_and(|at| at.unix_seconds() < DISTUTILS_END) => LAST_WITH_DISTUTILS,
+            // The ninth byte of a gzip header is 2 for the best compression.
+            [0x1f, 0x8b, _, _, _, _, _, _, 2, ..] => LAST_WITH_BEST_COMPRESSION,
+            _ => *MINORS.end(),
+        }
     }
 }
 
 #[cfg(test)]
 mod tests {
+    #![expect(clippy::unwrap_used, reason = "tests")]
     use super::*;
+    use flate2::Compression;
+    use flate2::write::GzEncoder;
 
     #[test]
     fn another_python_is_used_only_if_the_machines_does_not_fit() {
@@ -67,7 +91,7 @@ mod tests {
             (">=3", "a-1-cp39-abi3-linux_x86_64.whl", None, None),
         ] {
             assert_eq!(
-                Needs { requires: Some(requires), file, hinted, released_at: None }.instead_of("3.11.7"),
+                Needs { requires: Some(requires), file, hinted, released_at: None, header: &[] }.instead_of("3.11.7"),
                 expected,
                 "{requires} {file}"
             );
@@ -78,11 +102,26 @@ mod tests {
     fn a_release_from_before_python_3_12_gets_a_python_that_runs_its_build_tools() {
         let chosen = |seconds, hinted, machine| {
             let released_at = Some(Timestamp::from_unix_seconds(seconds));
-            Needs { requires: None, file: "a-1-py3-none-any.whl", hinted, released_at }.instead_of(machine)
+            Needs { requires: None, file: "a-1-py3-none-any.whl", hinted, released_at, header: &[] }.instead_of(machine)
         };
         assert_eq!(chosen(DISTUTILS_END - 1, None, "3.15.1"), Some(11));
         assert_eq!(chosen(DISTUTILS_END - 1, Some(9), "3.15.1"), Some(9));
         assert_eq!(chosen(DISTUTILS_END - 1, None, "3.10.4"), None);
         assert_eq!(chosen(DISTUTILS_END, None, "3.15.1"), None);
+    }
+
+    #[test]
+    fn a_source_distribution_gets_a_python_that_compresses_as_the_publishers_did() {
+        let chosen = |level, requires, hinted, machine| {
+            let header = GzEncoder::new(Vec::new(), Compression::new(level)).finish().unwrap();
+            Needs { requires: Some(requires), file: "a-1.tar.gz", hinted, released_at: None, header: &header }.instead_of(machine)
+        };
+        assert_eq!(chosen(9, ">=3.9", None, "3.15.1"), Some(12));
+        assert_eq!(chosen(9, ">=3.9", Some(14), "3.15.1"), Some(14));
+        assert_eq!(chosen(9, ">=3.9", None, "3.11.7"), None);
+        assert_eq!(chosen(6, ">=3.9", None, "3.15.1"), None);
+        // A backend may choose the level itself, so the release's own requirement takes precedence.
+        assert_eq!(chosen(9, ">=3.15", None, "3.15.1"), None);
+        assert_eq!(chosen(9, ">=3.16", None, "3.15.1"), Some(16));
     }
 }
