@@ -18,6 +18,7 @@ use axum::middleware::{self, Next};
 use axum::response::{IntoResponse, Response};
 use futures::stream;
 use quorate_inspect::error::host_problem;
+use quorate_proto::provenance::{BLOB_BYTES_MAX, ResourceDescriptor};
 use quorate_proto::{Digest, FileName};
 use quorate_registries::cache::Cache;
 use quorate_registries::http::limiter::HostProblem;
@@ -36,15 +37,11 @@ use crate::sandbox::Network;
 pub const FILE_BYTES_MAX: u64 = 1 << 30;
 /// Most bytes of all files that a build may fetch.
 const FILES_BYTES_MAX: u64 = 4 << 30;
-/// Most files that a build may fetch.
-const FILES_MAX: usize = 2000;
-/// Most bytes of names and addresses of all files. It keeps the provenance below its own limit.
-const NAMED_BYTES_MAX: usize = 3 << 19;
-/// Bytes that each file adds to the provenance besides its names and address.
-const NAMED_BYTES_EACH: usize = 400;
+/// The maximum size of the files' entries in the provenance, which allows about 8,000 files. Its envelope adds a third, and the rest is for the recipe.
+const NAMED_BYTES_MAX: usize = BLOB_BYTES_MAX / 16 * 11;
 /// Most projects that a build may request, and most files that all their pages may list together.
-const PROJECTS_MAX: usize = 2000;
-const OFFERED_MAX: usize = 200_000;
+const PROJECTS_MAX: usize = 8000;
+const OFFERED_MAX: usize = 800_000;
 /// Most project pages in memory at once.
 const PAGES_AT_ONCE: usize = 4;
 const FAILURE_BYTES_MAX: usize = 500;
@@ -148,6 +145,14 @@ pub enum ServeError {
         /// The limit.
         limit: u64,
     },
+}
+
+impl FetchedFile {
+    /// Returns the file's entry in a provenance.
+    pub(crate) fn descriptor(&self) -> ResourceDescriptor {
+        let descriptor = ResourceDescriptor::file(self.name.as_str(), self.uri.clone(), self.digest);
+        descriptor.with("fetchedFrom", self.url.as_str()).with("sizeBytes", self.size_bytes).with("version", self.version.as_str())
+    }
 }
 
 impl Proxy {
@@ -292,12 +297,9 @@ impl Log {
         }
         let budget = |what, limit| Err(ServeError::Budget { what, limit });
         let bytes = self.bytes.saturating_add(fetched.size_bytes);
-        let named_bytes =
-            self.named_bytes + fetched.url.as_str().len() + 3 * fetched.name.as_str().len() + fetched.uri.len() + NAMED_BYTES_EACH;
+        let named_bytes = self.named_bytes + serde_json::to_vec(&fetched.descriptor()).map_err(io::Error::other)?.len() + ",".len();
         if self.served.files.contains_key(key) {
             return budget("files of one name", 1);
-        } else if self.served.files.len() >= FILES_MAX {
-            return budget("files", FILES_MAX as u64);
         } else if bytes > FILES_BYTES_MAX {
             return budget("bytes", FILES_BYTES_MAX);
         } else if named_bytes > NAMED_BYTES_MAX {
@@ -377,14 +379,16 @@ mod tests {
 
     #[test]
     fn a_build_that_fetches_too_much_is_refused() {
-        for (size_bytes, address_bytes) in [(1, 10), (1 << 30, 10), (1, 2000)] {
+        for (size_bytes, address_bytes, expected) in [(1, 100, 8000..10_000), (1 << 30, 10, 4..5), (1, 2000, 1000..1500)] {
             let mut log = Log::default();
-            let count = (0..3000).take_while(|at| log.hand_out(&at.to_string(), fetched(*at, size_bytes, address_bytes)).is_ok()).count();
-            assert!((4..=FILES_MAX).contains(&count), "{count}");
+            let count = (0..20_000).take_while(|at| log.hand_out(&at.to_string(), fetched(*at, size_bytes, address_bytes)).is_ok()).count();
+            assert!(expected.contains(&count), "{count}");
+            let entries: Vec<_> = log.served.files.values().map(FetchedFile::descriptor).collect();
+            assert!(serde_json::to_vec(&entries).unwrap().len() / 3 * 4 < BLOB_BYTES_MAX, "the provenance must name every file");
             assert!(log.hand_out("0", fetched(0, size_bytes, address_bytes)).is_ok(), "the same again costs nothing");
         }
         let mut log = Log::default();
-        let asked = (0..3000).take_while(|at| log.ask(&format!("a{at}")).is_ok()).count();
+        let asked = (0..20_000).take_while(|at| log.ask(&format!("a{at}")).is_ok()).count();
         assert_eq!(asked, PROJECTS_MAX);
     }
 }

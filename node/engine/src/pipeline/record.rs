@@ -16,6 +16,7 @@ use super::trial::Trial;
 use crate::ecosystem::object;
 use crate::environment::Surroundings;
 use crate::finding::{Finding, FoundProvenance, builder};
+use crate::proxy::FetchedFile;
 use crate::rebuild::Built;
 
 /// Most tools that a result lists. The provenance lists all.
@@ -155,12 +156,7 @@ fn dependencies(trial: &Trial, surroundings: &Surroundings) -> Vec<ResourceDescr
     let mut all = vec![source(&trial.source, trial.fetched_from.as_deref())];
     all.push(ResourceDescriptor::file("environment", format!("urn:quorate:environment/{class}/v1"), surroundings.environment.digest));
     all.extend(trial.described.tools.iter().map(own_tool));
-    for file in trial.inputs.files.values() {
-        let descriptor = ResourceDescriptor::file(file.name.as_str(), file.uri.clone(), file.digest);
-        all.push(
-            descriptor.with("fetchedFrom", file.url.as_str()).with("sizeBytes", file.size_bytes).with("version", file.version.as_str()),
-        );
-    }
+    all.extend(trial.inputs.files.values().map(FetchedFile::descriptor));
     all
 }
 
