@@ -6,11 +6,13 @@
 mod gradle;
 mod library;
 mod manifest;
+mod source_sets;
 #[cfg(test)]
 mod tests;
 
 use std::fmt::Write as _;
-use std::path::Path;
+use std::path::{Path, PathBuf};
+use std::slice;
 
 use quorate_inspect::definition::Field;
 use quorate_inspect::release::Release;
@@ -25,6 +27,7 @@ use crate::executor::subject::{Plan, UploadValue};
 use crate::recipe::{Command, Directory, Git, Install, Output, Recipe, ToolName};
 use library::Descriptor;
 pub(super) use library::Library;
+use source_sets::SourceSet;
 
 /// The JDKs with long support, the most widely used first.
 pub(super) const JDKS: [u16; 5] = [17, 21, 11, 8, 25];
@@ -45,7 +48,8 @@ pub(super) fn next_jdk(library: &Library, stated: Option<u16>, tried: &[(u16, &O
         _ => false,
     };
     let mut likely = stated.into_iter().chain(gradle::toolchains(&library.scripts)).chain(JDKS);
-    let is_new = |jdk: &u16| *jdk >= library.target.max(8) && tried.iter().all(|(other, _)| other != jdk);
+    let lowest = library.source_sets.iter().map(|set| set.target).fold(library.target.max(8), u16::max);
+    let is_new = |jdk: &u16| *jdk >= lowest && tried.iter().all(|(other, _)| other != jdk);
     likely.find(is_new).filter(|_| tried.last().is_none_or(may_help) && tried.len() < JDKS.len())
 }
 
@@ -65,7 +69,10 @@ fn plan_for(library: &Library, module: &Path, release: &Coordinates, java: &str)
     recipe.tools.insert(ToolName::Java, java.to_owned());
     recipe.install.push(Install::Jars { artifacts: gradle::compile_only(&library.scripts) });
     let command = |run| Command { run, directory: Directory::of(module), ..Command::default() };
-    recipe.build.push(command(compilation(library, java)));
+    recipe.build.push(command(compilation(library, java, &library.roots, library.target, "")));
+    for SourceSet { root, prefix, target } in &library.source_sets {
+        recipe.build.push(Command { optional: true, ..command(compilation(library, java, slice::from_ref(root), *target, prefix)) });
+    }
     recipe
         .build
         .extend(library.descriptor.iter().map(|descriptor| Command { optional: true, ..command(description(descriptor, release)) }));
@@ -79,19 +86,21 @@ fn plan_for(library: &Library, module: &Path, release: &Coordinates, java: &str)
     Plan::new(recipe, vec![assist(JAVAC_ONLY, "the build tool", reason)], upload.map(|value| value.with([])).into())
 }
 
-fn compilation(library: &Library, java: &str) -> String {
-    let Library { target, roots, scripts, .. } = library;
-    let mut options = format!("-proc:none -nowarn -encoding UTF-8 -cp '{TOOLS}/{JARS}/*'");
-    let has_release_option = java.split('.').next() != Some("8") && gradle::asks_for_release(scripts);
+/// Returns the command that compiles `roots` for the Java version `target`, into the directory `prefix` of the jar.
+fn compilation(library: &Library, java: &str, roots: &[PathBuf], target: u16, prefix: &str) -> String {
+    let mut options = format!("-proc:none -nowarn -encoding UTF-8 -cp '{CLASSES}:{TOOLS}/{JARS}/*'");
+    let has_release_option = java.split('.').next() != Some("8") && gradle::asks_for_release(&library.scripts);
     let _ = if has_release_option { write!(options, " --release {target}") } else { write!(options, " -source {target} -target {target}") };
     options.extend([(library.has_variables, " -g"), (library.has_parameters, " -parameters")].into_iter().filter(|it| it.0).map(|it| it.1));
-    if !library.compile_only_modules.is_empty() {
-        let others = library.compile_only_modules.iter().map(|root| quoted(root)).collect::<Vec<_>>().join(":");
-        let _ = write!(options, " -implicit:none -sourcepath {others}");
+    let beside = library.source_sets.iter().filter(|set| set.prefix.is_empty()).map(|set| &set.root);
+    let others: Vec<_> = library.compile_only_modules.iter().chain(beside).map(|root| quoted(root)).collect();
+    if !others.is_empty() {
+        let _ = write!(options, " -implicit:none -sourcepath {}", others.join(":"));
     }
     let roots = roots.iter().map(|root| quoted(root)).collect::<Vec<_>>().join(" ");
     let listing = format!("find {roots} -name '*.java' ! -name module-info.java -printf '\"%p\"\\n' | sort >/tmp/sources");
-    format!("mkdir {CLASSES}\n{listing}\njavac -J-XX:TieredStopAtLevel=1 -Xmaxerrs 3 {options} -d {CLASSES} @/tmp/sources")
+    let out = format!("{CLASSES}/{prefix}");
+    format!("mkdir -p {out}\n{listing}\njavac -J-XX:TieredStopAtLevel=1 -Xmaxerrs 3 {options} -d {out} @/tmp/sources")
 }
 
 /// Returns the command that compiles `module-info.java`. Projects often do that apart, for a newer Java than their classes need.

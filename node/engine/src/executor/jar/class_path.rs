@@ -6,6 +6,7 @@
 use std::collections::{BTreeSet, VecDeque};
 use std::fs;
 
+use memchr::memmem;
 use quorate_inspect::registry::maven::repository::{Repository, is_plain};
 use quorate_proto::result::Phase;
 use quorate_registries::RegistryError;
@@ -25,6 +26,8 @@ const JARS_BYTES_MAX: u64 = 1 << 30;
 const JAR_BYTES_MAX: u64 = 128 << 20;
 /// The maximum number of imported POMs that are read for one artifact.
 const IMPORTS_MAX: usize = 16;
+/// The member that marks such a jar of Kotlin Multiplatform as has no classes of its own.
+const KOTLIN_MARK: &[u8] = b"kotlin-project-structure-metadata.json";
 
 pub(in crate::executor) async fn download(session: &mut Session<'_>, artifacts: &[String]) -> Result<(), BuildError> {
     let OwnRegistry::Maven(repository, withheld) = &session.subject.registry else {
@@ -52,6 +55,10 @@ pub(in crate::executor) async fn download(session: &mut Session<'_>, artifacts: 
             lacking.push(name);
             continue;
         };
+        // A library for several platforms of Kotlin has an empty jar, and only Gradle's own metadata leads to the one for the JVM.
+        if memmem::find(&bytes, b".class").is_none() && memmem::find(&bytes, KOTLIN_MARK).is_some() {
+            open.push_front(Coordinates { artifact: format!("{}-jvm", artifact.artifact), ..artifact });
+        }
         bytes_left -= file.size_bytes;
         fs::write(folder.join(file.name.as_str()), bytes)?;
         session.progress.notes.inputs.files.insert(path, file);

@@ -14,6 +14,7 @@ use zip::ZipArchive;
 
 use super::gradle::{self, Scripts};
 use super::manifest;
+use super::source_sets::{self, SourceSet};
 use crate::executor::jar::MARK;
 use crate::executor::subject::JarMetadata;
 
@@ -21,7 +22,7 @@ const MEMBERS_MAX: usize = 20_000;
 const MEMBER_BYTES_MAX: u64 = 1 << 20;
 /// The maximum number of members that are added to what the build makes.
 const ADDED_MAX: usize = 16;
-const FOLDERS_MAX: usize = 20_000;
+pub(super) const FOLDERS_MAX: usize = 20_000;
 /// The depth of the deepest module, and of the deepest script in the project's own plugins.
 const DEPTH_MAX: usize = 6;
 const SCRIPTS_MAX: usize = 64;
@@ -43,6 +44,7 @@ pub(in crate::ecosystems::maven) struct Library {
     pub(super) resources: Vec<PathBuf>,
     /// The sources of the other modules that only the compiler gets, as paths from this module.
     pub(super) compile_only_modules: Vec<PathBuf>,
+    pub(super) source_sets: Vec<SourceSet>,
     pub(super) descriptor: Option<Descriptor>,
     pub(super) scripts: Scripts,
     /// The version of Java for which most classes were compiled.
@@ -77,13 +79,13 @@ impl Library {
         library.metadata.directories = names.iter().filter(|name| name.ends_with('/')).cloned().collect();
         let is_marked = zip.by_index_raw(0).is_ok_and(|first| first.extra_data().is_some_and(|data| data.starts_with(&MARK.to_le_bytes())));
         library.metadata.marked = names.first().filter(|_| is_marked).cloned();
-        let (mut targets, mut with_parameters) = (Vec::new(), 0);
+        let (mut targets, mut with_parameters) = (BTreeMap::new(), 0);
         for name in names.iter().filter(|name| !name.ends_with('/')) {
             let mut content = Vec::new();
             if zip.by_name(name).is_ok_and(|member| member.take(MEMBER_BYTES_MAX).read_to_end(&mut content).is_ok()) && is_class(name) {
                 // A class file of Java 8 has the major version 52 in its eighth byte.
                 let target = content.get(7).map_or(0, |format| u16::from(format.saturating_sub(44)));
-                targets.push(target);
+                targets.insert(name.as_str(), target);
                 if let Some(member) = DESCRIPTORS.into_iter().find(|usual| usual == name) {
                     let has_version = memmem::find(&content, version.as_bytes()).is_some();
                     library.descriptor = descriptor_in(tree, &module).map(|source| Descriptor { source, member, target, has_version });
@@ -96,6 +98,8 @@ impl Library {
                 library.add(tree, &module, name, content);
             }
         }
+        library.source_sets = source_sets::find(&tree.join(&module), &library.scripts, &targets);
+        let mut targets: Vec<u16> = targets.into_values().collect();
         targets.sort_unstable();
         library.target = targets.get(targets.len() / 2).copied().unwrap_or_default();
         library.has_parameters = 2 * with_parameters > names.iter().filter(|name| is_class(name) && !name.contains('$')).count();
@@ -127,7 +131,8 @@ pub(super) fn is_class(name: &str) -> bool {
 
 /// Finds the module that has the sources of more than half of the top-level classes.
 fn module_of(tree: &Path, members: &[String]) -> Option<PathBuf> {
-    let outer = members.iter().filter_map(|name| name.strip_suffix(".class")).filter(|name| !name.contains('$'));
+    let outer =
+        members.iter().filter_map(|name| name.strip_suffix(".class")).filter(|name| !name.contains('$') && !name.starts_with("META-INF/"));
     let sources: BTreeSet<_> = outer.map(|name| format!("{name}.java")).collect();
     let folders = tree::levels(tree, &[".git", "src", "node_modules"]).take(DEPTH_MAX).flatten().take(FOLDERS_MAX);
     let count = |module: &Path| {
@@ -160,6 +165,6 @@ fn scripts(tree: &Path, module: &Path) -> Scripts {
 }
 
 /// Lists a directory in order. Only `tree::read` may open the paths, because it follows no link out of the tree.
-fn files_in(tree: &Path, folder: &Path) -> BTreeSet<PathBuf> {
+pub(super) fn files_in(tree: &Path, folder: &Path) -> BTreeSet<PathBuf> {
     fs::read_dir(tree.join(folder)).into_iter().flatten().flatten().map(|entry| folder.join(entry.file_name())).collect()
 }
