@@ -10,7 +10,7 @@ use super::session::{Notes, Session};
 use super::stages::StageKey;
 use super::subject::{OwnRegistry, UploadValue, from_upload};
 use super::toolchains::{action, node};
-use crate::build_dir::{BuildError, Cause, Failure};
+use crate::build_dir::{BuildError, Cause, Failure, TOOLS};
 use crate::ecosystem::{SHARED_BUILD, assist};
 use crate::recipe::Command;
 
@@ -118,6 +118,11 @@ async fn start(session: &mut Session<'_>, command: &Command) -> Result<(), Build
         task.variables.extend(node::skipping_shell());
     }
     task.variables.extend(command.env.clone());
+    // The time of a Python package is that of its archive's members, which is often a tool's constant.
+    if session.recipe.output.of_node().is_some() && from_upload!(session.subject, UploadValue::Time(time) => time).is_some() {
+        let options = task.variables.entry("NODE_OPTIONS".to_owned()).or_default();
+        *options = format!("--require {TOOLS}/{} {options}", node::CLOCK);
+    }
     session.run(task).await.map_err(|error| match error {
         BuildError::Failed(failure) => failure.in_command(&command.summary()).into(),
         error => error,

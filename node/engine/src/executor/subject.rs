@@ -83,7 +83,7 @@ pub(crate) enum UploadValue {
         id: String,
         is_dirty: bool,
     },
-    /// The value of `SOURCE_DATE_EPOCH`.
+    /// The value of `SOURCE_DATE_EPOCH`. In the build of an npm package, it also sets the clock of Node.js.
     Time(i64),
     FileList(FileList),
     /// The files that were published as they are committed, relative to the package. They are packed so, whatever the commands do.

@@ -10,6 +10,7 @@ use quorate_inspect::checkout::tree;
 use quorate_inspect::registry::npm::release::{Archive, Facts, manifest as release_manifest};
 use quorate_inspect::release::Release;
 use quorate_inspect::source::{Candidate, ResolveError};
+use quorate_proto::Timestamp;
 use quorate_registries::cache::digest_of;
 use quorate_registries::npm::PackageName;
 use quorate_registries::npm::packument::{version, word};
@@ -35,6 +36,8 @@ pub struct Source {
     pub(crate) bun: Option<String>,
     /// The published files that have the release's version where the source may have a placeholder.
     pub(crate) stamped: Vec<String>,
+    /// Whether a published file that a build has made contains the year of the source.
+    pub(crate) is_dated: bool,
 }
 
 /// Where the source has the published files. Each is named by its path in the package.
@@ -62,11 +65,15 @@ impl Source {
         };
         let (files, commit) = (SourceFiles::of(tree, &folder, &project, archive), candidate.source.commit.clone());
         // The comparison reports an archive that cannot be read.
-        let stamped = stamped::placeholder(&project).and_then(|text| stamped::files(&release.path, text, &version.to_string()).ok());
+        let stamped = stamped::placeholder(&project).and_then(|text| stamped::files(&release.path, Some(text), &version.to_string()).ok());
         let stamped =
             stamped.into_iter().flatten().filter(|name| archive.members.contains_key(name) && !files.same.contains(name)).collect();
+        let year =
+            candidate.time.filter(|_| files.needs_build()).map(|time| format!("{:.4}", Timestamp::from_unix_seconds(time).to_string()));
+        let dated = year.and_then(|year| stamped::files(&release.path, None, &year).ok()).unwrap_or_default();
+        let is_dated = dated.iter().any(|name| !files.same.contains(name) && !files.licences.contains(name));
         let (bun, repository_name) = (bun::version(tree, &project), repository_name(candidate));
-        Ok(Self { project, folder, files, commit, repository_name, time: candidate.time, bun, stamped })
+        Ok(Self { project, folder, files, commit, repository_name, time: candidate.time, bun, stamped, is_dated })
     }
 }
 

@@ -23,6 +23,8 @@ use crate::sandbox::Network;
 use crate::toolchain::{Kind, Toolchain};
 use machine::machine;
 
+/// The script that sets the clock of Node.js, in the tools folder.
+pub(in crate::executor) const CLOCK: &str = "clock.js";
 /// A minor version that does not exist. The nearest older one is then the newest of its major version.
 pub(crate) const NEWEST: u64 = 999;
 /// The first version of Bun that reads `bun.lock`.
@@ -122,6 +124,7 @@ impl NodeTools {
         fs::create_dir_all(&bin)?;
         symlink(&self.build.node, bin.join("node"))?;
         fs::write(tools.join("manifests.js"), include_str!("../npm/scripts/manifests.js"))?;
+        fs::write(tools.join(CLOCK), include_str!("../npm/scripts/clock.js"))?;
         write_program(&tools.join("shell"), SKIPPING_SHELL)?;
         write_program(&bin.join("corepack"), COREPACK)?;
         let npm = self.build.client().command;

@@ -48,6 +48,10 @@ pub(super) fn values(facts: &Facts, source: &Source, build: &Build<'_>) -> Vec<T
     if matches!(build.packer, Packer::Pnpm(_)) {
         values.push(UploadValue::DependencyOrder(archive.manifest_text.clone()).with([]));
     }
+    if let Some(time) = source.time.filter(|_| build.is_built && source.is_dated) {
+        let reason = "a generated file has the year of the commit, so the build's clock starts at the commit's time";
+        values.push(UploadValue::Time(time).with([assist("source-date-epoch", &time.to_string(), reason)]));
+    }
     if build.is_built {
         let list =
             FileList { package: facts.name.to_string(), all: archive.members.keys().cloned().collect(), missing: files.missing.clone() };

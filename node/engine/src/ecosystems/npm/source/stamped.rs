@@ -1,4 +1,4 @@
-//! Finds the published files into which a release tool may have written the version after the build.
+//! Finds the published files into which a build or a release tool may have written the version or the date.
 
 use std::fs::File;
 use std::io::{self, Read as _};
@@ -22,8 +22,8 @@ pub(crate) fn placeholder(project: &Project) -> Option<&str> {
     word(&project.manifest["version"]).filter(|text| project.is_placeholder && text.starts_with("0.0.0-")).filter(is_plain)
 }
 
-/// Returns the files of the `tarball` that contain the `version` and not its `placeholder`.
-pub(super) fn files(tarball: &Path, placeholder: &str, version: &str) -> io::Result<Vec<String>> {
+/// Returns the files of the `tarball` that contain the `stamp`, and not the `placeholder` for it.
+pub(super) fn files(tarball: &Path, placeholder: Option<&str>, stamp: &str) -> io::Result<Vec<String>> {
     let mut archive = tar::Archive::new(MultiGzDecoder::new(File::open(tarball)?).take(SEARCHED_BYTES_MAX));
     let mut names = Vec::new();
     for entry in archive.entries()? {
@@ -32,7 +32,7 @@ pub(super) fn files(tarball: &Path, placeholder: &str, version: &str) -> io::Res
         entry.take(FILE_BYTES_MAX).read_to_end(&mut content)?;
         let has = |text: &str| memmem::find(&content, text.as_bytes()).is_some();
         let name = path.split_once('/').map(|(_, name)| name).filter(|name| *name != "package.json");
-        names.extend(name.filter(|_| names.len() < FILES_MAX && has(version) && !has(placeholder)).map(str::to_owned));
+        names.extend(name.filter(|_| names.len() < FILES_MAX && has(stamp) && !placeholder.is_some_and(has)).map(str::to_owned));
     }
     Ok(names)
 }

@@ -55,6 +55,19 @@ async fn the_script_of_npm_version_writes_a_source_that_the_build_needs() {
 }
 
 #[tokio::test]
+async fn a_build_writes_the_date_of_its_commit_and_gets_the_options_of_the_workflow() {
+    let write = "require('fs').writeFileSync('src/z.js', `// ${new Date().toISOString().slice(0, 7)} ${process.title}\n`);\n";
+    let workflow =
+        "jobs: { out: { steps: [{ run: node write.js && sh make.sh, env: { NODE_OPTIONS: --title=release } }, run: npm publish] } }";
+    let banner = |version: &str| {
+        let (_, days) = VERSIONS.into_iter().find(|(own, _)| *own == version).unwrap();
+        format!("// {:.7} release\n", ago(days + 1))
+    };
+    let package = package(None, json!({}), &[("write.js", write), (".github/workflows/release.yml", workflow)], banner);
+    assert_eq!(package.answers(["1.2.0", "1.3.0"]).await, ANSWERS);
+}
+
+#[tokio::test]
 #[ignore = "foreign: the npm registry"]
 async fn bun_installs_its_lock_file_and_builds() {
     let Ok(beyond) = default_registry(None).await else { return eprintln!("SKIPPED: this machine has no npm") };
