@@ -37,7 +37,8 @@ use crate::sandbox::Network;
 pub const FILE_BYTES_MAX: u64 = 1 << 30;
 /// Most bytes of all files that a build may fetch.
 const FILES_BYTES_MAX: u64 = 4 << 30;
-/// The maximum size of the files' entries in the provenance, which allows about 8,000 files. Its envelope adds a third, and the rest is for the recipe.
+/// The maximum size of the files' entries in the provenance, which allows about 8,000 files. The envelope adds a third, and the rest is
+/// for the recipe.
 const NAMED_BYTES_MAX: usize = BLOB_BYTES_MAX / 16 * 11;
 /// Most projects that a build may request, and most files that all their pages may list together.
 const PROJECTS_MAX: usize = 8000;

@@ -26,7 +26,7 @@ const JARS_BYTES_MAX: u64 = 1 << 30;
 const JAR_BYTES_MAX: u64 = 128 << 20;
 /// The maximum number of imported POMs that are read for one artifact.
 const IMPORTS_MAX: usize = 16;
-/// The member that marks such a jar of Kotlin Multiplatform as has no classes of its own.
+/// The member that marks a jar of Kotlin Multiplatform.
 const KOTLIN_MARK: &[u8] = b"kotlin-project-structure-metadata.json";
 
 pub(in crate::executor) async fn download(session: &mut Session<'_>, artifacts: &[String]) -> Result<(), BuildError> {

@@ -1,7 +1,7 @@
 //! Reads a published jar, and finds its sources in a tree. Runs nothing from either.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs::{self, File};
+use std::fs::File;
 use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
 
@@ -14,7 +14,7 @@ use zip::ZipArchive;
 
 use super::gradle::{self, Scripts};
 use super::manifest;
-use super::source_sets::{self, SourceSet};
+use super::source_sets::{self, FOLDERS_MAX, SourceSet, files_in};
 use crate::executor::jar::MARK;
 use crate::executor::subject::JarMetadata;
 
@@ -22,7 +22,6 @@ const MEMBERS_MAX: usize = 20_000;
 const MEMBER_BYTES_MAX: u64 = 1 << 20;
 /// The maximum number of members that are added to what the build makes.
 const ADDED_MAX: usize = 16;
-pub(super) const FOLDERS_MAX: usize = 20_000;
 /// The depth of the deepest module, and of the deepest script in the project's own plugins.
 const DEPTH_MAX: usize = 6;
 const SCRIPTS_MAX: usize = 64;
@@ -162,9 +161,4 @@ fn scripts(tree: &Path, module: &Path) -> Scripts {
         text: files.take(SCRIPTS_MAX).filter_map(|path| text_of(&path)).collect::<Vec<_>>().join("\n"),
         catalog: text_of(Path::new("gradle/libs.versions.toml")).and_then(|text| text.parse().ok()).unwrap_or_default(),
     }
-}
-
-/// Lists a directory in order. Only `tree::read` may open the paths, because it follows no link out of the tree.
-pub(super) fn files_in(tree: &Path, folder: &Path) -> BTreeSet<PathBuf> {
-    fs::read_dir(tree.join(folder)).into_iter().flatten().flatten().map(|entry| folder.join(entry.file_name())).collect()
 }

@@ -1,13 +1,15 @@
 //! Finds the sources that a module compiles apart from its main ones, such as the classes for newer versions of Java.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
 use std::path::{Path, PathBuf};
 
 use quorate_inspect::checkout::tree;
 
 use super::gradle::Scripts;
-use super::library::{FOLDERS_MAX, files_in};
 
+/// The maximum number of directories that one search for sources reads.
+pub(super) const FOLDERS_MAX: usize = 20_000;
 const SETS_MAX: usize = 8;
 /// Parts of the names of source sets that no release contains.
 const UNPUBLISHED: [&str; 6] = ["test", "jmh", "bench", "sample", "example", "demo"];
@@ -54,4 +56,9 @@ fn classes_in(root: &Path) -> Vec<String> {
     let files = tree::levels(root, &[]).flatten().take(FOLDERS_MAX).flat_map(|folder| files_in(root, &folder));
     let stems = files.filter_map(|path| path.to_str()?.strip_suffix(".java").map(str::to_owned));
     stems.filter(|stem| stem != "module-info").map(|stem| stem + ".class").collect()
+}
+
+/// Lists a directory in order. Only `tree::read` may open the paths, because it follows no link out of the tree.
+pub(super) fn files_in(tree: &Path, folder: &Path) -> BTreeSet<PathBuf> {
+    fs::read_dir(tree.join(folder)).into_iter().flatten().flatten().map(|entry| folder.join(entry.file_name())).collect()
 }
