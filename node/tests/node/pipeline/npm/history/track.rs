@@ -249,6 +249,20 @@ async fn a_fork_that_earlier_releases_name_as_their_homepage_verifies_nothing() 
 }
 
 #[tokio::test]
+async fn a_linked_repository_does_not_stand_in_for_one_without_a_mirror() {
+    let (mut package, fields) = (Package::new(), json!({ "homepage": "https://github.com/example/tools" }));
+    for (version, days) in EARLIER {
+        package.release(version, &fields, &[INDEX], days);
+    }
+    git(&package.repository, &["clone", "-q", ".", package.repository.with_file_name("example+tools").to_str().unwrap()]);
+    package.release("1.2.0", &fields, &[("index.js", "module.exports = 'next';\n")], 1);
+    std::fs::remove_dir_all(&package.repository).unwrap();
+    package.release.publish().await;
+    let error = package.release.bench.rebuild_package("pkg:npm/demo@1.2.0").await.unwrap_err().to_string();
+    assert!(error.contains("no-mirror"), "{error}");
+}
+
+#[tokio::test]
 async fn a_release_in_a_linked_successor_is_not_accused() {
     for (version, weight) in [("2.0.0", "notable"), ("1.2.0", "downgraded")] {
         let mut package = Package::honest();
