@@ -10,7 +10,6 @@ mod scope;
 mod shell;
 
 use std::collections::BTreeMap;
-use std::fs;
 use std::path::{Path, PathBuf};
 
 use quorate_inspect::checkout::tree;
@@ -143,7 +142,7 @@ pub(crate) fn prepares_runner(action: &str) -> bool {
 }
 
 fn workflows_in(root: &Path) -> Vec<PathBuf> {
-    workflows_among(fs::read_dir(root.join(FOLDER)).into_iter().flatten().flatten().map(|entry| Path::new(FOLDER).join(entry.file_name())))
+    workflows_among(tree::entries(root, Path::new(FOLDER)).into_iter())
 }
 
 fn text_in(root: &Path, path: &Path) -> Option<String> {

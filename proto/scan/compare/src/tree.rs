@@ -54,6 +54,15 @@ pub fn make_folder(root: &Path, relative: &Path) -> io::Result<Option<PathBuf>> 
     Ok(Some(folder))
 }
 
+/// Lists the entries of `folder` in order, as paths relative to `root`. An unreadable directory has none.
+///
+/// Use [`open`] or [`read`] for these paths, because they follow no symlink out of `root`.
+pub fn entries(root: &Path, folder: &Path) -> Vec<PathBuf> {
+    let mut paths: Vec<_> = fs::read_dir(root.join(folder)).into_iter().flatten().flatten().map(|it| folder.join(it.file_name())).collect();
+    paths.sort();
+    paths
+}
+
 /// Lists the directories that contain a Python manifest, as paths relative to `root`, shallowest first.
 pub fn package_folders(root: &Path) -> Vec<PathBuf> {
     let has = |folder: &Path, name| root.join(folder).join(name).symlink_metadata().is_ok();

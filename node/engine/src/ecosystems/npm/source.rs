@@ -3,6 +3,7 @@
 pub(super) mod stamped;
 
 use std::collections::BTreeSet;
+use std::fs::File;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
@@ -19,6 +20,7 @@ use semver::Version;
 pub use crate::executor::npm_lock as lock;
 pub use crate::node_project::{IGNORE_FILE, Project, declared_in, siblings};
 use crate::node_project::{MANIFEST_BYTES_MAX, bun, folders, manifest_in, project_in};
+use stamped::{Stamps, Wanted};
 
 /// What a source says about one published npm package.
 #[derive(Clone, Debug, Default)]
@@ -34,10 +36,7 @@ pub struct Source {
     pub(crate) time: Option<i64>,
     /// The version of Bun, if the project uses it.
     pub(crate) bun: Option<String>,
-    /// The published files that have the release's version where the source may have a placeholder.
-    pub(crate) stamped: Vec<String>,
-    /// Whether a published file that a build has made contains the year of the source.
-    pub(crate) is_dated: bool,
+    pub(crate) stamps: Stamps,
 }
 
 /// Where the source has the published files. Each is named by its path in the package.
@@ -64,16 +63,16 @@ impl Source {
             None => find(tree, name, version, directory.as_deref())?,
         };
         let (files, commit) = (SourceFiles::of(tree, &folder, &project, archive), candidate.source.commit.clone());
+        let (version, time) = (version.to_string(), candidate.time.filter(|_| files.needs_build()));
+        let year = time.map(|time| format!("{:.4}", Timestamp::from_unix_seconds(time).to_string()));
+        let wanted = Wanted { version: stamped::placeholder(&project).map(|text| (version.as_str(), text)), year: year.as_deref() };
+        let is_made = |name: &str| {
+            archive.members.contains_key(name) && !files.same.contains(name) && !files.licences.iter().any(|licence| licence == name)
+        };
         // The comparison reports an archive that cannot be read.
-        let stamped = stamped::placeholder(&project).and_then(|text| stamped::files(&release.path, Some(text), &version.to_string()).ok());
-        let stamped =
-            stamped.into_iter().flatten().filter(|name| archive.members.contains_key(name) && !files.same.contains(name)).collect();
-        let year =
-            candidate.time.filter(|_| files.needs_build()).map(|time| format!("{:.4}", Timestamp::from_unix_seconds(time).to_string()));
-        let dated = year.and_then(|year| stamped::files(&release.path, None, &year).ok()).unwrap_or_default();
-        let is_dated = dated.iter().any(|name| !files.same.contains(name) && !files.licences.contains(name));
+        let stamps = File::open(&release.path).and_then(|tarball| stamped::search(tarball, &wanted, is_made)).unwrap_or_default();
         let (bun, repository_name) = (bun::version(tree, &project), repository_name(candidate));
-        Ok(Self { project, folder, files, commit, repository_name, time: candidate.time, bun, stamped, is_dated })
+        Ok(Self { project, folder, files, commit, repository_name, time: candidate.time, bun, stamps })
     }
 }
 

@@ -14,7 +14,7 @@ use zip::ZipArchive;
 
 use super::gradle::{self, Scripts};
 use super::manifest;
-use super::source_sets::{self, FOLDERS_MAX, SourceSet, files_in};
+use super::source_sets::{self, FOLDERS_MAX, SourceSet};
 use crate::executor::jar::MARK;
 use crate::executor::subject::JarMetadata;
 
@@ -117,7 +117,7 @@ impl Library {
         if is_of_maven("pom.properties") || (name == MANIFEST && manifest::only_describes(&content, &self.scripts)) {
             self.metadata.files.insert(name.to_owned(), content);
         } else if is_of_maven(POM) || is_inert(name, &content) {
-            let entries = module.ancestors().flat_map(|above| files_in(tree, above));
+            let entries = module.ancestors().flat_map(|above| tree::entries(tree, above));
             let mut same = entries.filter(|path| tree::read(tree, path, MEMBER_BYTES_MAX).is_ok_and(|own| own.as_ref() == Some(&content)));
             self.documents.extend(same.next().map(|path| (name.to_owned(), path)));
         }
@@ -156,7 +156,7 @@ fn scripts(tree: &Path, module: &Path) -> Scripts {
     let shared = SHARED.into_iter().flat_map(|top| -> Vec<PathBuf> { below(top) });
     let is_script =
         |path: &PathBuf| [".gradle", ".gradle.kts", "gradle.properties", POM].iter().any(|end| path.to_string_lossy().ends_with(end));
-    let files = module.ancestors().map(Path::to_owned).chain(shared).flat_map(|folder| files_in(tree, &folder)).filter(is_script);
+    let files = module.ancestors().map(Path::to_owned).chain(shared).flat_map(|folder| tree::entries(tree, &folder)).filter(is_script);
     Scripts {
         text: files.take(SCRIPTS_MAX).filter_map(|path| text_of(&path)).collect::<Vec<_>>().join("\n"),
         catalog: text_of(Path::new("gradle/libs.versions.toml")).and_then(|text| text.parse().ok()).unwrap_or_default(),

@@ -1,7 +1,6 @@
 //! Finds the sources that a module compiles apart from its main ones, such as the classes for newer versions of Java.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::fs;
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use quorate_inspect::checkout::tree;
@@ -53,12 +52,7 @@ pub(super) fn find(folder: &Path, scripts: &Scripts, targets: &BTreeMap<&str, u1
 
 /// Returns the names that the top-level classes of the sources below `root` have in a jar.
 fn classes_in(root: &Path) -> Vec<String> {
-    let files = tree::levels(root, &[]).flatten().take(FOLDERS_MAX).flat_map(|folder| files_in(root, &folder));
+    let files = tree::levels(root, &[]).flatten().take(FOLDERS_MAX).flat_map(|folder| tree::entries(root, &folder));
     let stems = files.filter_map(|path| path.to_str()?.strip_suffix(".java").map(str::to_owned));
     stems.filter(|stem| stem != "module-info").map(|stem| stem + ".class").collect()
-}
-
-/// Lists a directory in order. Only `tree::read` may open the paths, because it follows no link out of the tree.
-pub(super) fn files_in(tree: &Path, folder: &Path) -> BTreeSet<PathBuf> {
-    fs::read_dir(tree.join(folder)).into_iter().flatten().flatten().map(|entry| folder.join(entry.file_name())).collect()
 }

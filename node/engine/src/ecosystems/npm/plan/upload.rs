@@ -30,8 +30,8 @@ pub(super) fn values(facts: &Facts, source: &Source, build: &Build<'_>) -> Vec<T
         values.push(UploadValue::Version(version).with([said]));
         values.extend((build.is_built && archive.manifest_text.ends_with(b"\n")).then(|| UploadValue::FinalNewline.with([])));
     }
-    if let Some(placeholder) = stamped::placeholder(project).filter(|_| !source.stamped.is_empty()) {
-        values.push(UploadValue::StampedFiles { placeholder: placeholder.to_owned(), names: source.stamped.clone() }.with([]));
+    if let Some(placeholder) = stamped::placeholder(project).filter(|_| !source.stamps.versioned.is_empty()) {
+        values.push(UploadValue::StampedFiles { placeholder: placeholder.to_owned(), names: source.stamps.versioned.clone() }.with([]));
     }
     let mut assists = Vec::new();
     if let Some(edits) = manifest_edits::find(project, &archive.manifest, &mut assists).filter(|_| !build.writes_manifest) {
@@ -48,7 +48,7 @@ pub(super) fn values(facts: &Facts, source: &Source, build: &Build<'_>) -> Vec<T
     if matches!(build.packer, Packer::Pnpm(_)) {
         values.push(UploadValue::DependencyOrder(archive.manifest_text.clone()).with([]));
     }
-    if let Some(time) = source.time.filter(|_| build.is_built && source.is_dated) {
+    if let Some(time) = source.time.filter(|_| build.is_built && source.stamps.has_year) {
         let reason = "a generated file has the year of the commit, so the build's clock starts at the commit's time";
         values.push(UploadValue::Time(time).with([assist("source-date-epoch", &time.to_string(), reason)]));
     }

@@ -1,8 +1,6 @@
 //! Finds the published files into which a build or a release tool may have written the version or the date.
 
-use std::fs::File;
-use std::io::{self, Read as _};
-use std::path::Path;
+use std::io::{self, Read};
 
 use flate2::read::MultiGzDecoder;
 use memchr::memmem;
@@ -22,17 +20,58 @@ pub(crate) fn placeholder(project: &Project) -> Option<&str> {
     word(&project.manifest["version"]).filter(|text| project.is_placeholder && text.starts_with("0.0.0-")).filter(is_plain)
 }
 
-/// Returns the files of the `tarball` that contain the `stamp`, and not the `placeholder` for it.
-pub(super) fn files(tarball: &Path, placeholder: Option<&str>, stamp: &str) -> io::Result<Vec<String>> {
-    let mut archive = tar::Archive::new(MultiGzDecoder::new(File::open(tarball)?).take(SEARCHED_BYTES_MAX));
-    let mut names = Vec::new();
-    for entry in archive.entries()? {
-        let (entry, mut content) = (entry?, Vec::new());
+/// What a build may have written into the published files.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Stamps {
+    /// The files that have the release's version where the source may have a placeholder.
+    pub(crate) versioned: Vec<String>,
+    /// Whether a file contains the year of the source.
+    pub(crate) has_year: bool,
+}
+
+/// The texts to search for. Each is `None` if it does not matter for the release.
+pub(super) struct Wanted<'a> {
+    /// The release's version, and the source's placeholder for it.
+    pub(super) version: Option<(&'a str, &'a str)>,
+    pub(super) year: Option<&'a str>,
+}
+
+/// Searches the files of the `tarball` for which `is_made` holds, in one pass.
+pub(super) fn search(tarball: impl Read, wanted: &Wanted<'_>, is_made: impl Fn(&str) -> bool) -> io::Result<Stamps> {
+    let mut archive = tar::Archive::new(MultiGzDecoder::new(tarball).take(SEARCHED_BYTES_MAX));
+    let (mut entries, mut found) = (archive.entries()?, Stamps::default());
+    while (wanted.version.is_some() && found.versioned.len() < FILES_MAX) || (wanted.year.is_some() && !found.has_year) {
+        let Some(entry) = entries.next().transpose()? else { break };
         let path = String::from_utf8_lossy(&entry.path_bytes()).into_owned();
+        let Some((_, name)) = path.split_once('/').filter(|(_, name)| *name != "package.json" && is_made(name)) else { continue };
+        let mut content = Vec::new();
         entry.take(FILE_BYTES_MAX).read_to_end(&mut content)?;
         let has = |text: &str| memmem::find(&content, text.as_bytes()).is_some();
-        let name = path.split_once('/').map(|(_, name)| name).filter(|name| *name != "package.json");
-        names.extend(name.filter(|_| names.len() < FILES_MAX && has(stamp) && !placeholder.is_some_and(has)).map(str::to_owned));
+        if found.versioned.len() < FILES_MAX && wanted.version.is_some_and(|(version, placeholder)| has(version) && !has(placeholder)) {
+            found.versioned.push(name.to_owned());
+        }
+        found.has_year |= wanted.year.is_some_and(|year| has_number(&content, year));
     }
-    Ok(names)
+    Ok(found)
+}
+
+/// Returns whether `number` occurs on its own, and not as a part of a digest or of an escape such as `\u2026`.
+fn has_number(content: &[u8], number: &str) -> bool {
+    let continues = |place: Option<usize>| place.and_then(|place| content.get(place)).is_some_and(u8::is_ascii_alphanumeric);
+    memmem::find_iter(content, number).any(|start| !continues(start.checked_sub(1)) && !continues(Some(start + number.len())))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::has_number;
+
+    #[test]
+    fn only_a_whole_number_is_a_year() {
+        for text in ["2026", "(c) 2014-2026 Demo", "built 2026-01-08", r"'\u2026' and 2026."] {
+            assert!(has_number(text.as_bytes(), "2026"), "{text}");
+        }
+        for text in [r"'\u2026'", "12026", "2026f3", ""] {
+            assert!(!has_number(text.as_bytes(), "2026"), "{text}");
+        }
+    }
 }
