@@ -1,5 +1,7 @@
 //! Reads workflows in the shapes that real projects have.
 
+use std::fs;
+
 use super::*;
 
 const RELEASE: &str = ".github/workflows/release.yml";

@@ -225,7 +225,7 @@ impl ReleaseHistory {
         let home = self.predecessors().await?.first().map(|nearest| nearest.previous_release.repository.clone());
         let is_other = !is_accepted && named.is_some_and(|named| !has(&self.established, named) && !has(home.as_slice(), named));
         // A repository that the releases only link to has tags of its own, so it cannot stand in for a main one that could not be read.
-        let may_stand_alone = |home: &str| has(&foremost, home) || located.obstacle().is_none();
+        let may_stand_alone = |home: &str| has(&foremost, home) || self.declares(home) || located.obstacle().is_none();
         let located = match &home {
             // Search only the previous release's repository, because only that one can show that the commit is missing. Local settings that
             // block access to other repositories must not affect the answer.

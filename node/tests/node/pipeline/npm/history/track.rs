@@ -263,6 +263,17 @@ async fn a_linked_repository_does_not_stand_in_for_one_without_a_mirror() {
 }
 
 #[tokio::test]
+async fn a_former_repository_without_a_mirror_excuses_no_release() {
+    let (mut package, former) =
+        (Package::new(), json!({ "repository": "github:example/old", "homepage": "https://github.com/example/demo" }));
+    for (version, days) in EARLIER {
+        package.release(version, &former, &[INDEX], days);
+    }
+    package.upload("1.2.0", &Value::Null, &[("index.js", PAYLOAD)], 1);
+    assert_eq!(package.departures(["1.2.0"]).await, ["no-commit"]);
+}
+
+#[tokio::test]
 async fn a_release_in_a_linked_successor_is_not_accused() {
     for (version, weight) in [("2.0.0", "notable"), ("1.2.0", "downgraded")] {
         let mut package = Package::honest();

@@ -124,7 +124,7 @@ impl ReleaseHistory {
     }
 
     /// Returns whether `address` is the release's own repository URL, which is the first that it names. Any further URLs are only links.
-    fn declares(&self, address: &str) -> bool {
+    pub(super) fn declares(&self, address: &str) -> bool {
         self.named().first().is_some_and(|named| named.eq_ignore_ascii_case(address))
     }
 
