@@ -37,7 +37,7 @@ use crate::git::PublishedMember;
 use crate::git::address::repository;
 use crate::git::hints::SearchHints;
 use crate::git::series::UsualTags;
-use crate::git::{Upstream, Wanted};
+use crate::git::{Miss, Upstream, Wanted};
 use crate::memory::PreviousRelease;
 use crate::registry::{Artifact, KnownVersions, ListedFile};
 use crate::release::{Release, release_of};
@@ -224,12 +224,13 @@ impl ReleaseHistory {
         }
         let home = self.predecessors().await?.first().map(|nearest| nearest.previous_release.repository.clone());
         let is_other = !is_accepted && named.is_some_and(|named| !has(&self.established, named) && !has(home.as_slice(), named));
-        // A repository that the releases only link to has tags of its own, so it cannot stand in for a main one that could not be read.
-        let may_stand_alone = |home: &str| has(&foremost, home) || self.declares(home) || located.obstacle().is_none();
+        let is_partly_unread = located.misses.iter().any(Miss::hides_repository);
         let located = match &home {
+            // A repository that the releases only link to has tags of its own, so it cannot stand in for a main one that was not read.
+            Some(home) if is_partly_unread && !has(&foremost, home) && !self.declares(home) => self.search(&foremost).await?,
             // Search only the previous release's repository, because only that one can show that the commit is missing. Local settings that
             // block access to other repositories must not affect the answer.
-            Some(home) if self.established != [home.as_str()] && may_stand_alone(home) => self.search(std::slice::from_ref(home)).await?,
+            Some(home) if self.established != [home.as_str()] => self.search(std::slice::from_ref(home)).await?,
             None if located.commit_match().is_none() && located.obstacle().is_none() => {
                 let mut elsewhere = self.in_named().await?;
                 elsewhere.misses.extend(located.misses.into_iter().filter(|_| is_other || named.is_none()));
