@@ -10,6 +10,7 @@ const SOURCE: &str = "lib/src/main/java/org/example/Demo.java";
 const TEST: &str = "lib/src/test/java/org/example/Probe.java";
 const CODE: &str = "package org.example;\npublic class Demo { static String word(Context c) { return \"honest\".repeat(c.times); } }\n";
 const OTHER: (&str, &str) = ("lib/src/main/java/org/example/Other.java", "package org.example;\nclass Other {}\n");
+const THIRD: (&str, &str) = ("lib/src/main/java/org/example/Third.java", "package org.example;\nclass Third {}\n");
 const CONTEXT: (&str, &str) = ("lib/src/context/java/org/example/Context.java", "package org.example;\nclass Context { int times; }\n");
 const FAST: (&str, &str) =
     ("lib/src/main/java17/org/example/Fast.java", "package org.example;\nclass Fast { String word = \"honest\"; }\n");
@@ -40,10 +41,10 @@ async fn published() -> Site {
         let sources =
             [(SOURCE, CODE), (TEST, "package org.example;\nclass Probe {}\n"), ("lib/src/main/resources/demo.properties", SETTINGS)];
         site.commit(
-            &[&sources[..], &[("build.gradle", &script), ("LICENSE", LICENCE), OTHER, CONTEXT, FAST]].concat(),
+            &[&sources[..], &[("build.gradle", &script), ("LICENSE", LICENCE), OTHER, THIRD, CONTEXT, FAST]].concat(),
             &[&format!("v{version}")],
         );
-        compile(&site, "11", &[SOURCE, TEST, OTHER.0, CONTEXT.0]);
+        compile(&site, "11", &[SOURCE, TEST, OTHER.0, THIRD.0, CONTEXT.0]);
         compile(&site, "17", &[FAST.0]);
         let fast = ("META-INF/versions/17/org/example/Fast.class".to_owned(), class(&site, "Fast").1);
         let manifest = format!("Manifest-Version: 1.0\r\nImplementation-Version: {version}\r\n\r\n");
@@ -51,7 +52,7 @@ async fn published() -> Site {
         let members = texts
             .map(|(name, text)| (name.to_owned(), text.into()))
             .into_iter()
-            .chain(["Demo", "Other", "Context"].map(|name| class(&site, name)))
+            .chain(["Demo", "Other", "Third", "Context"].map(|name| class(&site, name)))
             .chain([fast]);
         let pom = format!(
             "<project><groupId>org.example</groupId><artifactId>demo</artifactId><version>{version}</version>\
@@ -64,9 +65,13 @@ async fn published() -> Site {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_honest_jar_is_verified_and_a_changed_class_is_flagged() {
+async fn an_honest_jar_is_verified() {
+    assert_eq!(published().await.answer(&[RELEASE]).await, "0 equivalent no-objection");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_changed_class_is_flagged() {
     let site = published().await;
-    assert_eq!(site.answer(&[RELEASE]).await, "0 equivalent no-objection");
     let honest = std::fs::read(site.path(JAR)).unwrap();
     for name in ["Demo.class", "Fast.class"] {
         let hijack = |all: &mut Members| {
@@ -93,9 +98,19 @@ async fn a_jar_is_verified_only_if_it_has_exactly_the_members_of_its_module() {
     ];
     for (place, change) in changes.into_iter().enumerate() {
         site.write(JAR, repacked(&honest, change));
-        let answer = site.answer(&[RELEASE]).await;
-        assert!(answer.starts_with(['1', '3']), "{place}: {answer}");
+        let (code, answer, _) = site.rebuild(&[RELEASE], &[]).await;
+        assert!([1, 3].contains(&code) && answer["attempts"][0]["result"] == "different", "{place}: {answer}");
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_project_that_never_packs_a_source_set_is_not_flagged() {
+    let site = published().await;
+    for path in [JAR, &JAR.replace("1.1", "1.0")] {
+        let whole = std::fs::read(site.path(path)).unwrap();
+        site.write(path, repacked(&whole, |all| all.retain(|(name, _)| !name.ends_with("Fast.class"))));
+    }
+    assert_eq!(site.answer(&[RELEASE]).await, "3 different other-packing");
 }
 
 #[tokio::test(flavor = "multi_thread")]
