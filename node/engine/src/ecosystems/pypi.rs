@@ -2,12 +2,14 @@
 
 mod attempts;
 mod cmake;
+mod generated;
 pub mod hints;
 mod image;
 mod javascript;
 pub mod plan;
 mod python_version;
 pub mod resolve;
+mod translations;
 pub mod watch;
 
 use std::collections::BTreeSet;
@@ -51,11 +53,13 @@ use crate::rebuild::Built;
 use crate::recipe::{Git, Install, Output, Recipe, RegistryDate, WrittenRecipe};
 use crate::without;
 use crate::workflow;
+use generated::Published;
 use hints::Hints;
 use javascript::JavaScript;
 use plan::{Attempt, Basis, Generator, Route, Toolchain};
 use proxy::Withheld;
 use python_version::Needs;
+use translations::Translations;
 
 const GZIP_HEADER_BYTES: u64 = 10;
 
@@ -78,6 +82,7 @@ pub struct Source {
     /// Data files of the tree that were published compressed.
     compressed: Vec<PathBuf>,
     javascript: Option<JavaScript>,
+    translations: Option<Translations>,
 }
 
 /// A recipe that is ready to run, with the image in which it compiles a wheel.
@@ -252,10 +257,13 @@ impl Ecosystem for Pypi {
         let hints =
             image::hints(&publications, &release.file, &folder).unwrap_or_else(|| Hints::of(&publications, release.facts.target, &folder));
         let compressed = compressed::find(tree, &folder, &manifest.text, &release.facts.metadata.compressed);
-        let package =
-            javascript::Package { folder: &folder, manifests: &manifest.text, file: &release.path, named: hints.node_folder.as_deref() };
-        let javascript = (candidate.source.kind == SourceKind::Git).then(|| JavaScript::find(tree, &package)).flatten();
-        Ok((folder, Source { manifest, hints, compressed, javascript }))
+        let published = (candidate.source.kind == SourceKind::Git).then(|| Published::read(tree, &folder, &release.path));
+        let javascript = published.as_ref().and_then(|published| {
+            let named = hints.node_folder.as_deref();
+            JavaScript::find(tree, &javascript::Package { folder: &folder, manifests: &manifest.text, published, named })
+        });
+        let translations = published.and_then(|published| Translations::find(tree, &folder, &published));
+        Ok((folder, Source { manifest, hints, compressed, javascript, translations }))
     }
 
     fn next_attempt(&self, tried: &[Tried<Attempt>], release: &Release<Facts>, candidate: &Candidate) -> Option<Attempt> {
@@ -292,7 +300,7 @@ impl Ecosystem for Pypi {
         let is_replaced = attempt.toolchain == Toolchain::OfWorkflow && written.is_some_and(WrittenRecipe::has_commands);
         let attempt = if is_replaced { Attempt { route: Route::Direct, toolchain: Toolchain::AsPublished } } else { attempt };
         let generator_until = if attempt.toolchain == Toolchain::AsOfGenerator { self.generator_until(release).await } else { None };
-        let Source { manifest, hints, compressed, javascript } = &laid_out.manifest;
+        let Source { manifest, hints, compressed, javascript, translations } = &laid_out.manifest;
         let builder = Box::pin(self.builder(release, candidate)).await?;
         let (python, is_of_workflow) = self.python(release, hints, attempt.toolchain).await?;
         let head = candidate.head();
@@ -319,9 +327,14 @@ impl Ecosystem for Pypi {
         } else {
             cmake::provide(&mut plan, hints.has_workflow);
         }
-        // An uploader can add a script, so the attempt after a failed installation goes without this one.
-        if let Some(javascript) = javascript.as_ref().filter(|_| builder.is_none() && attempt.toolchain != Toolchain::AsOfUpload) {
-            javascript.apply(&mut plan, basis.uploaded_at.map(Timestamp::unix_seconds), self.context.toolchains);
+        // An uploader can add a script or a translation, so the attempt after a failed installation goes without their tools.
+        if builder.is_none() && attempt.toolchain != Toolchain::AsOfUpload {
+            if let Some(javascript) = javascript {
+                javascript.apply(&mut plan, basis.uploaded_at.map(Timestamp::unix_seconds), self.context.toolchains);
+            }
+            if let Some(translations) = translations {
+                translations.apply(&mut plan);
+            }
         }
         if !compressed.is_empty() {
             let reason = "the published wheel has these data files of the source compressed, and the source's manifest packs such files";

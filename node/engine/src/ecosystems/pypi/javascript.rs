@@ -1,13 +1,10 @@
 //! Finds the Node.js project that makes the scripts and style sheets of a Python package, and adds its installation to a recipe.
 
-use std::fs::File;
 use std::path::{Path, PathBuf};
 
-use flate2::read::MultiGzDecoder;
 use quorate_inspect::checkout::tree;
-use quorate_inspect::registry::npm::release::read_members;
-use quorate_rules::contents::file_kinds::extension;
 
+use super::generated::Published;
 use crate::ecosystem::{ToolchainUse, assist};
 use crate::executor::subject::Plan;
 use crate::node_project::{self, MANIFEST_BYTES_MAX, Project, bun, era, installer};
@@ -16,11 +13,8 @@ use crate::recipe::{Command, Directory, Install, ToolName};
 /// The programs that start the scripts of a Node.js project.
 pub(super) const PROGRAMS: [&str; 7] = ["npm", "npx", "pnpm", "yarn", "jlpm", "bun", "node"];
 /// The file with the custom build hook of a project that uses hatchling.
-const HOOK_FILE: &str = "hatch_build.py";
+pub(super) const HOOK_FILE: &str = "hatch_build.py";
 const WEB_EXTENSIONS: [&str; 3] = ["js", "mjs", "css"];
-/// The maximum number of published files that are looked for in the source, and of the directories below which they may lie.
-const NAMES_MAX: usize = 2000;
-const PARENTS_MAX: usize = 64;
 
 /// A Node.js project in the source of a Python package.
 #[derive(Clone, Debug)]
@@ -38,8 +32,7 @@ pub(super) struct Package<'a> {
     pub(super) folder: &'a Path,
     /// The text of its manifests.
     pub(super) manifests: &'a str,
-    /// The published wheel or source distribution.
-    pub(super) file: &'a Path,
+    pub(super) published: &'a Published<'a>,
     /// The directory in which the release workflow starts one of the [`PROGRAMS`].
     pub(super) named: Option<&'a Path>,
 }
@@ -47,13 +40,11 @@ pub(super) struct Package<'a> {
 impl JavaScript {
     /// Returns the project if the package has a script or a style sheet that the source lacks.
     pub(super) fn find(tree: &Path, package: &Package<'_>) -> Option<Self> {
+        package.published.generated(&WEB_EXTENSIONS).next()?;
         let read = |path: PathBuf| tree::read(tree, path, MANIFEST_BYTES_MAX).ok().flatten();
         let near = package.named.into_iter().chain(package.folder.ancestors()).map(Path::to_owned);
         let below = std::iter::once_with(|| node_project::folders(tree)).flatten().filter(|folder| folder.starts_with(package.folder));
         let (manifest, folder) = near.chain(below).find_map(|folder| Some((read(folder.join("package.json"))?, folder)))?;
-        if !has_generated_web_file(tree, package) {
-            return None;
-        }
         let project = node_project::project_in(tree, &folder, manifest).ok()?;
         let hook = read(package.folder.join(HOOK_FILE)).unwrap_or_default();
         let is_built_by_backend = names_program(package.manifests) || names_program(&String::from_utf8_lossy(&hook));
@@ -84,20 +75,4 @@ impl JavaScript {
 
 fn names_program(text: &str) -> bool {
     text.split(|letter: char| !letter.is_ascii_alphanumeric()).any(|word| PROGRAMS.contains(&word))
-}
-
-fn has_generated_web_file(tree: &Path, package: &Package<'_>) -> bool {
-    let inner = tree::levels(&tree.join(package.folder), &[".git", "node_modules"]).take(2).flatten().take(PARENTS_MAX).collect::<Vec<_>>();
-    let is_committed =
-        |name: &str| inner.iter().any(|inner| matches!(tree::open(tree, &package.folder.join(inner).join(name)), Ok(Some(_))));
-    let names = published_names(package.file).unwrap_or_default();
-    names.iter().filter(|name| WEB_EXTENSIONS.contains(&extension(name))).take(NAMES_MAX).any(|name| !is_committed(name))
-}
-
-/// Lists a wheel, or a source distribution without its top directory. Returns `None` if the file cannot be read.
-fn published_names(file: &Path) -> Option<Vec<String>> {
-    match zip::ZipArchive::new(File::open(file).ok()?) {
-        Ok(wheel) => Some(wheel.file_names().flatten().map(String::from).collect()),
-        Err(_) => Some(read_members(MultiGzDecoder::new(File::open(file).ok()?)).ok()?.members.into_keys().collect()),
-    }
 }

@@ -1,4 +1,6 @@
-//! Wheels whose build needs a Node.js project or `CMake`. Neither hides a payload.
+//! Wheels whose build needs a Node.js project, `CMake` or compiled translations. None of them hides a payload.
+
+use std::process::Command;
 
 use quorate_node::ecosystem::ToolchainUse;
 
@@ -74,5 +76,34 @@ async fn a_backend_gets_the_cmake_of_githubs_runners_or_else_that_of_the_day() {
             let finding = project.rebuild(version, PURE).await.unwrap();
             assert_eq!(answer(&finding), expected, "{used} {:?}", finding.attempts);
         }
+    }
+}
+
+#[tokio::test]
+async fn translations_are_compiled_before_the_backend() {
+    const COMPILED: &str = "demo/locale/de/LC_MESSAGES/demo.mo";
+    let text = COMPILED.replace(".mo", ".po");
+    for (last, expected) in [("1.1", "reproduced"), ("1.2", "unexplained-code, changed code demo.mo")] {
+        let mut project = Project::new();
+        let folder = project.bench.folder.path().join("example");
+        for (version, days, published) in [("1.0", 200, "Ja"), ("1.1", 100, "Ja"), ("1.2", 1, "Nein")] {
+            let build = "[build-system]\nrequires = []\nbuild-backend = 'backend'\nbackend-path = ['.']\n";
+            let files = [
+                ("pyproject.toml", format!("{build}[project]\nname = 'demo'\nversion = '{version}'\n").into_bytes()),
+                ("backend.py", BACKEND.replace("HOOK", "pass").replace("VERSION", version).replace("app.js", COMPILED).into()),
+                ("demo/__init__.py", "x = 1\n".into()),
+                (&text, format!("msgid \"Yes\"\nmsgstr \"Ja {version}\"\n").into()),
+                ("payload.bin", wheel("example", version, &[(COMPILED, "empty")])),
+            ];
+            committed(&folder, &files, days + 1);
+            git(&folder, &["tag", &format!("v{version}")]);
+            let publish = format!(
+                "sed s/Ja/{published}/ {text} | msgfmt -o {COMPILED} - && python3 -Bc 'import backend; backend.build_wheel(\"..\")' && rm {COMPILED}"
+            );
+            assert!(Command::new("sh").args(["-c", &publish]).current_dir(&folder).status().unwrap().success());
+            project.upload(version, PURE, std::fs::read(folder.with_file_name(format!("demo-{version}-py3-none-any.whl"))).unwrap(), days);
+        }
+        let finding = project.rebuild(last, PURE).await.unwrap();
+        assert_eq!(answer(&finding), expected, "{:?}", finding.attempts);
     }
 }

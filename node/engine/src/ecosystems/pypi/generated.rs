@@ -1,0 +1,49 @@
+//! Finds the files of a published Python package that its source lacks, because a step before the backend may have to make them.
+
+use std::fs::File;
+use std::path::{Path, PathBuf};
+
+use flate2::read::MultiGzDecoder;
+use quorate_inspect::checkout::tree;
+use quorate_inspect::registry::npm::release::read_members;
+use quorate_rules::contents::file_kinds::extension;
+
+/// The maximum number of published files of one kind that are looked for, and of the directories below which they may lie.
+const NAMES_MAX: usize = 2000;
+const PARENTS_MAX: usize = 64;
+
+/// A published wheel or source distribution, beside its source.
+pub(super) struct Published<'a> {
+    tree: &'a Path,
+    /// The directories of the tree that may correspond to the top of the archive, such as `src`.
+    parents: Vec<PathBuf>,
+    names: Vec<String>,
+}
+
+impl<'a> Published<'a> {
+    /// `folder` is the package's directory in the tree. A `file` that cannot be read has no members.
+    pub(super) fn read(tree: &'a Path, folder: &Path, file: &Path) -> Self {
+        let top = tree.join(folder);
+        let inner = tree::levels(&top, &[".git", "node_modules"]).take(2).flatten().take(PARENTS_MAX);
+        Self { tree, parents: inner.map(|inner| folder.join(inner)).collect(), names: names_in(file).unwrap_or_default() }
+    }
+
+    /// Returns the members with one of these extensions that the source lacks.
+    pub(super) fn generated(&self, extensions: &[&str]) -> impl Iterator<Item = &Path> {
+        let of_kind = self.names.iter().filter(|name| extensions.contains(&extension(name))).take(NAMES_MAX);
+        of_kind.map(Path::new).filter(|name| self.in_source(name).is_none())
+    }
+
+    /// Returns the path in the tree of the file that the archive would have under this name.
+    pub(super) fn in_source(&self, name: &Path) -> Option<PathBuf> {
+        self.parents.iter().map(|parent| parent.join(name)).find(|path| matches!(tree::open(self.tree, path), Ok(Some(_))))
+    }
+}
+
+/// Lists a wheel, or a source distribution without its top directory.
+fn names_in(file: &Path) -> Option<Vec<String>> {
+    match zip::ZipArchive::new(File::open(file).ok()?) {
+        Ok(wheel) => Some(wheel.file_names().flatten().map(String::from).collect()),
+        Err(_) => Some(read_members(MultiGzDecoder::new(File::open(file).ok()?)).ok()?.members.into_keys().collect()),
+    }
+}
