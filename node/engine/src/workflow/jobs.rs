@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::scope::{Scope, inside, is_name};
 use super::{Command, Files, Job, Step, Tool, Work, shell};
@@ -81,6 +81,8 @@ impl Reader<'_> {
                     needs.push(inner.job.name.clone());
                     all.push(inner);
                 }
+            } else if text["uses"].is_string() {
+                self.steps(&steps_of_call(text), &[], &mut scope, &mut job)?;
             }
             self.steps(&text["steps"], &[&text["defaults"]["run"], &workflow["defaults"]["run"]], &mut scope, &mut job)?;
             all.push(Linked { job, needs });
@@ -158,6 +160,15 @@ impl Reader<'_> {
     fn file(&self, folder: &Path, path: &str) -> Option<String> {
         (self.files)(&inside(folder, path)?)
     }
+}
+
+/// Returns steps that stand for a job that calls another repository's workflow: the commands among its inputs, and then the call.
+///
+/// That workflow is not read, because it is no part of the commit.
+fn steps_of_call(job: &Value) -> Value {
+    let is_command = |name: &str| name.split(['-', '_']).any(|part| ["cmd", "command", "commands", "script"].contains(&part));
+    let commands = job["with"].as_object().into_iter().flatten().filter(|(name, value)| is_command(name) && value.is_string());
+    commands.map(|(_, command)| json!({ "run": command })).chain([json!({ "uses": job["uses"] })]).collect()
 }
 
 /// The path in a `uses` that names the repository itself.

@@ -80,9 +80,9 @@ pub(super) fn all(file: &Path, jobs: &[Linked], kind: PackageType) -> Vec<(Rank,
     let signs = [(PackageType::Npm, NPM), (PackageType::Pypi, PYPI), (PackageType::Cargo, CARGO)];
     let Some((_, signs)) = signs.iter().find(|(known, _)| *known == kind) else { return Vec::new() };
     let one = |linked: &Linked| {
-        let named = cut(&linked.job, signs.actions, |words| signs.publishes(words));
+        let named = cut(&linked.job, |action| signs.actions.contains(&action), |words| signs.publishes(words));
         let is_script = named.is_none();
-        let (job, publish) = named.or_else(|| cut(&linked.job, &[], is_script_call).filter(|_| signs.equips(&linked.job)))?;
+        let (job, publish) = named.or_else(|| cut(&linked.job, is_workflow_call, is_script_call).filter(|_| signs.equips(&linked.job)))?;
         let label = format!("{} {}", file.display(), job.name).to_ascii_lowercase();
         let rank = Rank { is_aside: ASIDE.iter().any(|word| label.contains(word)), is_script };
         let mut needed = Vec::new();
@@ -120,6 +120,11 @@ fn is_script_call(words: &[String]) -> bool {
     words.iter().take(if is_runner { 4 } else { 1 }).any(is_named)
 }
 
+/// Whether a `uses` calls another repository's workflow that is named for publishing.
+fn is_workflow_call(uses: &str) -> bool {
+    uses.split_once("/.github/workflows/").is_some_and(|(_, file)| is_mentioned(file))
+}
+
 /// Whether a command only prints, rehearses, or publishes somewhere else than in the registry.
 fn is_rehearsal(words: &[String]) -> bool {
     let is_elsewhere = |word: &String| {
@@ -129,14 +134,14 @@ fn is_rehearsal(words: &[String]) -> bool {
     words[0] == "echo" || words.iter().any(is_elsewhere)
 }
 
-/// Cuts a job before its first step with one of the `actions`, or its first command that `publishes`.
-fn cut(job: &Job, actions: &[&str], publishes: impl Fn(&[String]) -> bool) -> Option<(Job, Command)> {
+/// Cuts a job before its first step whose action `is_publisher`, or its first command that `publishes`.
+fn cut(job: &Job, is_publisher: impl Fn(&str) -> bool, publishes: impl Fn(&[String]) -> bool) -> Option<(Job, Command)> {
     job.steps.iter().enumerate().find_map(|(index, step)| {
         let (begun, publish) = match &step.work {
             Work::Uses { action, inputs, .. } => {
                 let words = vec![action.clone()];
                 let is_real = !is_rehearsal(&words.iter().chain(inputs.values()).cloned().collect::<Vec<_>>());
-                (is_real && actions.contains(&action.as_str())).then_some(())?;
+                (is_real && is_publisher(action)).then_some(())?;
                 let named = inputs.get("package").or(inputs.get("cwd")).map(|path| path.trim_end_matches("package.json"));
                 let folder = named.and_then(|path| inside(Path::new(""), path)).unwrap_or_default();
                 (

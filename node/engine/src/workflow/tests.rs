@@ -173,6 +173,18 @@ fn a_reusable_workflow_gets_the_inputs_of_its_caller() {
 }
 
 #[test]
+fn the_commands_that_another_repositorys_workflow_gets_run_before_it_publishes() {
+    let commands = |file: &str, with: &str| {
+        let caller = format!("jobs: {{ release: {{ uses: acme/flows/.github/workflows/{file}@main, with: {{ {with} }} }} }}");
+        let found = read(PackageType::Npm, &[(RELEASE, &caller)]);
+        found.first().map(|found| found.job.commands().map(|command| command.text.as_str()).collect::<Vec<_>>().join("; "))
+    };
+    let with = "channel: beta, build-command: npm ci && npm run build, run_script: true";
+    assert_eq!(commands("npm-publish.yml", with).as_deref(), Some("npm ci; npm run build"));
+    assert_eq!((commands("lint.yml", with), commands("npm-publish.yml", "channel: beta")), (None, None));
+}
+
+#[test]
 fn a_workflow_past_a_limit_gives_no_hints() {
     let with_action = job("uses: ./again\n      - run: npm publish");
     let count = |action| read(PackageType::Npm, &[(RELEASE, &with_action), ("again/action.yml", action)]).len();
