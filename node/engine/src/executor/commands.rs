@@ -119,7 +119,7 @@ async fn start(session: &mut Session<'_>, command: &Command) -> Result<(), Build
     }
     task.variables.extend(command.env.clone());
     // The time of a Python package is that of its archive's members, which is often a tool's constant.
-    if session.recipe.output.of_node().is_some() && from_upload!(session.subject, UploadValue::Time(time) => time).is_some() {
+    if session.recipe.output.of_node().is_some() && task.variables.contains_key("SOURCE_DATE_EPOCH") {
         let options = task.variables.entry("NODE_OPTIONS".to_owned()).or_default();
         *options = format!("--require {TOOLS}/{} {options}", node::CLOCK);
     }

@@ -11,7 +11,6 @@ use quorate_inspect::checkout::tree;
 use quorate_inspect::registry::npm::release::{Archive, Facts, manifest as release_manifest};
 use quorate_inspect::release::Release;
 use quorate_inspect::source::{Candidate, ResolveError};
-use quorate_proto::Timestamp;
 use quorate_registries::cache::digest_of;
 use quorate_registries::npm::PackageName;
 use quorate_registries::npm::packument::{version, word};
@@ -64,8 +63,8 @@ impl Source {
         };
         let (files, commit) = (SourceFiles::of(tree, &folder, &project, archive), candidate.source.commit.clone());
         let (version, time) = (version.to_string(), candidate.time.filter(|_| files.needs_build()));
-        let year = time.map(|time| format!("{:.4}", Timestamp::from_unix_seconds(time).to_string()));
-        let wanted = Wanted { version: stamped::placeholder(&project).map(|text| (version.as_str(), text)), year: year.as_deref() };
+        let times = time.map_or_default(|time| stamped::build_times(time, release.registry.published_at));
+        let wanted = Wanted { version: stamped::placeholder(&project).map(|text| (version.as_str(), text)), times: &times };
         let is_made = |name: &str| {
             archive.members.contains_key(name) && !files.same.contains(name) && !files.licences.iter().any(|licence| licence == name)
         };

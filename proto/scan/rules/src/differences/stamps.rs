@@ -4,11 +4,9 @@ use super::DifferenceWeight;
 use crate::git::abbreviates;
 use crate::syntax::Language;
 
-/// The words in the usual notations of a time.
-const TIME_WORDS: [&str; 21] = [
-    "Mon", "Tue", "Wed", "Thu", "Fri", "Sat", "Sun", "Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec",
-    "GMT", "UTC",
-];
+/// The words in the usual notations of a time. Each may be shortened to three letters.
+const TIME_WORDS: &str = "Monday Tuesday Wednesday Thursday Friday Saturday Sunday January February March April May June July August \
+                          September October November December GMT UTC";
 
 /// The texts of one generated file.
 #[derive(Clone, Copy)]
@@ -30,7 +28,8 @@ impl Texts<'_> {
 /// Rates a file that differs from its rebuild only in times and in the ID of its `commit`. Returns `None` for any other file.
 ///
 /// A time or an ID could also replace a constant of the program. So it is harmless only if nothing but comments differ, or if it is in a
-/// statement whose time also differs between the two rebuilds.
+/// statement whose time also differs between the two rebuilds. A day or a year is the same in both, and depends on the publisher's time
+/// zone, so it is unclear.
 pub(super) fn weight(texts: Texts<'_>, commit: &str, path: &str) -> Option<DifferenceWeight> {
     let [published, rebuilt, again] = [texts.published, texts.rebuilt, texts.again].map(tokens);
     if published.len() != rebuilt.len() || again.len() != rebuilt.len() {
@@ -38,22 +37,26 @@ pub(super) fn weight(texts: Texts<'_>, commit: &str, path: &str) -> Option<Diffe
     }
     let varies = |at: usize| rebuilt[at] != again[at] && is_time(rebuilt[at]) && is_time(again[at]);
     let is_in_statement = |at: &usize| !["\n", ";", "{", "}"].contains(&rebuilt[*at]);
-    let mut has_constant_time = false;
-    let mut has_lone_commit = false;
+    let mut has_constant_number = false;
+    let mut is_unclear = false;
     for at in (0..published.len()).filter(|at| published[*at] != rebuilt[*at]) {
         if is_time(published[at]) && is_time(rebuilt[at]) {
-            has_constant_time |= !varies(at);
+            is_unclear |= !varies(at);
+            has_constant_number |= !varies(at) && [published[at], rebuilt[at]].into_iter().any(is_unix_time);
+        } else if is_year(published[at]) && is_year(rebuilt[at]) {
+            is_unclear = true;
         } else if abbreviates(published[at], commit) && rebuilt[at].chars().all(char::is_alphanumeric) {
             let mut statement = (0..at).rev().take_while(is_in_statement).chain((at..rebuilt.len()).take_while(is_in_statement));
-            has_lone_commit = has_lone_commit || !statement.any(varies);
+            is_unclear = is_unclear || !statement.any(varies);
         } else {
             return None;
         }
     }
-    if !(has_constant_time || has_lone_commit) || texts.differ_only_in_comments(path) {
+    if !is_unclear || texts.differ_only_in_comments(path) {
         return Some(DifferenceWeight::Packing);
     }
-    (!has_constant_time).then_some(DifferenceWeight::Unclear)
+    // Any number of that length looks like a Unix time, such as the ID of an account.
+    (!has_constant_number).then_some(DifferenceWeight::Unclear)
 }
 
 /// Splits a text into times, words and single characters.
@@ -72,14 +75,13 @@ fn tokens(text: &str) -> Vec<&str> {
 fn time_length(text: &str) -> Option<usize> {
     /// The most words in a time, as in `Mon, 05 Oct 2026 09:44:40.123 GMT+02:00`.
     const WORDS_MAX: usize = 11;
-    let is_number = |word: &str| word.bytes().all(|byte| byte.is_ascii_digit());
     let first = word(text);
-    if is_number(first) && first.starts_with(['1', '2']) && [10, 13].contains(&first.len()) {
+    if is_unix_time(first) {
         return Some(first.len());
     }
     let is_part = |word: &str| {
         let is_numeric = word.starts_with(|c: char| c.is_ascii_digit()) && word.len() <= 7 && is_number(&word.replace(['T', 'Z'], ""));
-        is_numeric || TIME_WORDS.contains(&word)
+        is_numeric || is_time_word(word)
     };
     let mut parts = Vec::new();
     let mut start = 0;
@@ -88,12 +90,29 @@ fn time_length(text: &str) -> Option<usize> {
         let part = word(&text[start..]);
         parts.push(part);
         end = start + part.len();
-        // A comma separates the arguments of a call too, so it counts only after the name of a day.
-        let separator = [", ", "-", ":", ".", "/", "+", " "].into_iter().skip(usize::from(!TIME_WORDS.contains(&part)));
+        // A comma separates the arguments of a call too, so it counts only after the name of a day or a month.
+        let has_name = parts.iter().any(|part| is_time_word(part));
+        let separator = [", ", "-", ":", ".", "/", "+", " "].into_iter().skip(usize::from(!has_name));
         let Some(separator) = separator.into_iter().find(|separator| text[end..].starts_with(separator)) else { break };
         start = end + separator.len();
     }
     (parts.len() >= 3 && parts.iter().any(|part| part.len() == 4 && part.starts_with("20"))).then_some(end)
+}
+
+fn is_number(word: &str) -> bool {
+    word.bytes().all(|byte| byte.is_ascii_digit())
+}
+
+fn is_unix_time(word: &str) -> bool {
+    is_number(word) && word.starts_with(['1', '2']) && [10, 13].contains(&word.len())
+}
+
+fn is_year(word: &str) -> bool {
+    is_number(word) && word.starts_with("20") && word.len() == 4
+}
+
+fn is_time_word(word: &str) -> bool {
+    TIME_WORDS.split(' ').any(|whole| word == whole || word == &whole[..3])
 }
 
 fn word(text: &str) -> &str {
@@ -123,7 +142,11 @@ mod tests {
             ("built(TIME,1)", "built(TIME,1)", unix, Some(Packing)),
             ("/* TIME g0a1b2c3 */run(1)", "/* TIME unknown */run(1)", day, Some(Packing)),
             ("built(TIME);mode('0a1b2c3')", "built(TIME);mode('strict')", unix, Some(Unclear)),
-            ("expires('TIME')", "expires('TIME')", day, None),
+            ("built('TIME')", "built('TIME')", day, Some(Unclear)),
+            ("built('TIME')", "built('TIME')", ["June 10, 2026", "June 11, 2026", "June 11, 2026"], Some(Unclear)),
+            ("notice('2019-TIME')", "notice('2019-TIME')", ["2025", "2026", "2026"], Some(Unclear)),
+            ("notice('TIME', steal())", "notice('TIME')", ["2025", "2026", "2026"], None),
+            ("send(TIME)", "send(TIME)", [unix[0], unix[1], unix[1]], None),
             ("built(TIME,2)", "built(TIME,1)", unix, None),
             ("built('TIME', 'fffffff')", "built('TIME', 'dev')", iso, None),
             ("built('TIME');steal()", "built('TIME')", iso, None),

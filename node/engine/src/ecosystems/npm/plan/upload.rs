@@ -48,8 +48,8 @@ pub(super) fn values(facts: &Facts, source: &Source, build: &Build<'_>) -> Vec<T
     if matches!(build.packer, Packer::Pnpm(_)) {
         values.push(UploadValue::DependencyOrder(archive.manifest_text.clone()).with([]));
     }
-    if let Some(time) = source.time.filter(|_| build.is_built && source.stamps.has_year) {
-        let reason = "a generated file has the year of the commit, so the build's clock starts at the commit's time";
+    if let Some(time) = source.stamps.time.filter(|_| build.is_built) {
+        let reason = "a generated file has the year of the release, so the build's clock starts on the release's day";
         values.push(UploadValue::Time(time).with([assist("source-date-epoch", &time.to_string(), reason)]));
     }
     if build.is_built {

@@ -4,6 +4,7 @@ use std::io::{self, Read};
 
 use flate2::read::MultiGzDecoder;
 use memchr::memmem;
+use quorate_proto::Timestamp;
 use quorate_registries::npm::packument::word;
 
 use super::Project;
@@ -13,6 +14,7 @@ const FILES_MAX: usize = 256;
 const FILE_BYTES_MAX: u64 = 32 << 20;
 /// The maximum number of unpacked bytes that are searched.
 const SEARCHED_BYTES_MAX: u64 = 512 << 20;
+const DAY_SECONDS: i64 = 24 * 60 * 60;
 
 /// Returns the manifest's placeholder for the version, if it is distinctive enough to be searched for, as `0.0.0-development` is.
 pub(crate) fn placeholder(project: &Project) -> Option<&str> {
@@ -25,22 +27,34 @@ pub(crate) fn placeholder(project: &Project) -> Option<&str> {
 pub(crate) struct Stamps {
     /// The files that have the release's version where the source may have a placeholder.
     pub(crate) versioned: Vec<String>,
-    /// Whether a file contains the year of the source.
-    pub(crate) has_year: bool,
+    /// The likeliest time of the build whose year a file contains, in Unix seconds.
+    pub(crate) time: Option<i64>,
 }
 
-/// The texts to search for. Each is `None` if it does not matter for the release.
+/// What to search for.
 pub(super) struct Wanted<'a> {
-    /// The release's version, and the source's placeholder for it.
+    /// The release's version, and the source's placeholder for it, if it has one.
     pub(super) version: Option<(&'a str, &'a str)>,
-    pub(super) year: Option<&'a str>,
+    /// The times at which the build may have run, the likeliest first.
+    pub(super) times: &'a [i64],
+}
+
+/// Returns the times at which a commit of this time may have been built, the likeliest first.
+///
+/// Most packages are built just before their upload. The start of that day stands for it, so that the packages of a commit can share a
+/// build. The commit's time comes second, because a mirror may report a later upload.
+pub(super) fn build_times(commit: i64, upload: Option<Timestamp>) -> Vec<i64> {
+    let day = upload.map(|upload| upload.unix_seconds() / DAY_SECONDS * DAY_SECONDS).filter(|day| *day > commit);
+    day.into_iter().chain([commit]).collect()
 }
 
 /// Searches the files of the `tarball` for which `is_made` holds, in one pass.
 pub(super) fn search(tarball: impl Read, wanted: &Wanted<'_>, is_made: impl Fn(&str) -> bool) -> io::Result<Stamps> {
     let mut archive = tar::Archive::new(MultiGzDecoder::new(tarball).take(SEARCHED_BYTES_MAX));
     let (mut entries, mut found) = (archive.entries()?, Stamps::default());
-    while (wanted.version.is_some() && found.versioned.len() < FILES_MAX) || (wanted.year.is_some() && !found.has_year) {
+    // Only the times that are likelier than the one found so far are still open.
+    let mut open = wanted.times;
+    while (wanted.version.is_some() && found.versioned.len() < FILES_MAX) || !open.is_empty() {
         let Some(entry) = entries.next().transpose()? else { break };
         let path = String::from_utf8_lossy(&entry.path_bytes()).into_owned();
         let Some((_, name)) = path.split_once('/').filter(|(_, name)| *name != "package.json" && is_made(name)) else { continue };
@@ -50,7 +64,10 @@ pub(super) fn search(tarball: impl Read, wanted: &Wanted<'_>, is_made: impl Fn(&
         if found.versioned.len() < FILES_MAX && wanted.version.is_some_and(|(version, placeholder)| has(version) && !has(placeholder)) {
             found.versioned.push(name.to_owned());
         }
-        found.has_year |= wanted.year.is_some_and(|year| has_number(&content, year));
+        let year = |time: &i64| format!("{:.4}", Timestamp::from_unix_seconds(*time).to_string());
+        if let Some(place) = open.iter().position(|time| has_number(&content, &year(time))) {
+            (found.time, open) = (Some(open[place]), &open[..place]);
+        }
     }
     Ok(found)
 }

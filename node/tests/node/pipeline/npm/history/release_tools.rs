@@ -35,6 +35,14 @@ async fn the_script_that_publishes_runs_until_its_upload_fails() {
 }
 
 #[tokio::test]
+async fn the_command_for_another_repositorys_workflow_runs() {
+    let call = "uses: acme/flows/.github/workflows/publish.yml@main, with: { build-command: npm ci && sh make.sh }";
+    let workflow = format!("jobs: {{ out: {{ {call} }} }}");
+    let package = package(None, json!({}), &[(".github/workflows/release.yml", &workflow)], |_| String::new());
+    assert_eq!(package.answers(["1.2.0", "1.3.0"]).await, ANSWERS);
+}
+
+#[tokio::test]
 async fn the_version_replaces_its_placeholder_in_built_files_that_were_published_so() {
     const PLACEHOLDER: &str = "0.0.0-development";
     let line = |version: &str| format!("exports.version = '{version}';\n");
@@ -55,16 +63,28 @@ async fn the_script_of_npm_version_writes_a_source_that_the_build_needs() {
 }
 
 #[tokio::test]
-async fn a_build_writes_the_date_of_its_commit_and_gets_the_options_of_the_workflow() {
-    let write = "require('fs').writeFileSync('src/z.js', `// ${new Date().toISOString().slice(0, 7)} ${process.title}\n`);\n";
+async fn a_build_writes_the_day_of_its_upload_and_gets_the_options_of_the_workflow() {
+    let write = "require('fs').writeFileSync('src/z.js', `// ${new Date().toISOString().slice(0, 10)} ${process.title}\n`);\n";
     let workflow =
         "jobs: { out: { steps: [{ run: node write.js && sh make.sh, env: { NODE_OPTIONS: --title=release } }, run: npm publish] } }";
     let banner = |version: &str| {
         let (_, days) = VERSIONS.into_iter().find(|(own, _)| *own == version).unwrap();
-        format!("// {:.7} release\n", ago(days + 1))
+        format!("// {:.10} release\n", ago(days))
     };
     let package = package(None, json!({}), &[("write.js", write), (".github/workflows/release.yml", workflow)], banner);
     assert_eq!(package.answers(["1.2.0", "1.3.0"]).await, ANSWERS);
+}
+
+#[tokio::test]
+async fn the_day_of_another_time_zone_is_no_attack() {
+    let write = "require('fs').writeFileSync('src/z.js', `exports.day = '${new Date().toISOString().slice(0, 10)}';\n`);\n";
+    let line = |version: &str| {
+        let (_, days) = VERSIONS.into_iter().find(|(own, _)| *own == version).unwrap();
+        format!("exports.day = '{:.10}';\n", ago(days - i64::from(version == "1.2.0")))
+    };
+    let package = package(None, json!({ "scripts": { "build": "node write.js && sh make.sh" } }), &[("write.js", write)], line);
+    let answers = package.answers(["1.1.0", "1.2.0"]).await;
+    assert_eq!((answers[0].as_str(), answers[1].split(',').next()), ("reproduced", Some("other-packing")));
 }
 
 #[tokio::test]
