@@ -50,7 +50,8 @@ impl Interpreter {
                 Err(_) => {}
             }
         }
-        let reason = format!("the release needs Python {wanted}, which this node cannot download");
+        let obstacle = if context.toolchains == ToolchainUse::Exact { "cannot download it" } else { "may use only the machine's own" };
+        let reason = format!("the recipe names Python {wanted}, but this node {obstacle}");
         assists.push(assist(NEAREST_TOOLCHAIN, &format!("python {}", machine.version), &reason));
         Ok(own)
     }
