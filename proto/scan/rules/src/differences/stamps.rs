@@ -25,12 +25,19 @@ impl Texts<'_> {
     }
 }
 
+/// Rates a file that differs from its rebuild only in stamps or in comments. Returns `None` for any other file.
+///
+/// Comments do not run, and an inline source map in one changes with the path of the build.
+pub(super) fn weight(texts: Texts<'_>, commit: &str, path: &str) -> Option<DifferenceWeight> {
+    weight_of_stamps(texts, commit, path).or_else(|| texts.differ_only_in_comments(path).then_some(DifferenceWeight::Unclear))
+}
+
 /// Rates a file that differs from its rebuild only in times and in the ID of its `commit`. Returns `None` for any other file.
 ///
 /// A time or an ID could also replace a constant of the program. So it is harmless only if nothing but comments differ, or if it is in a
 /// statement whose time also differs between the two rebuilds. A day or a year is the same in both, and depends on the publisher's time
 /// zone, so it is unclear.
-pub(super) fn weight(texts: Texts<'_>, commit: &str, path: &str) -> Option<DifferenceWeight> {
+fn weight_of_stamps(texts: Texts<'_>, commit: &str, path: &str) -> Option<DifferenceWeight> {
     let [published, rebuilt, again] = [texts.published, texts.rebuilt, texts.again].map(tokens);
     if published.len() != rebuilt.len() || again.len() != rebuilt.len() {
         return None;
@@ -147,6 +154,8 @@ mod tests {
             ("notice('2019-TIME')", "notice('2019-TIME')", ["2025", "2026", "2026"], Some(Unclear)),
             ("notice('TIME', steal())", "notice('TIME')", ["2025", "2026", "2026"], None),
             ("send(TIME)", "send(TIME)", [unix[0], unix[1], unix[1]], None),
+            ("run(1)\n//# sourceMappingURL=data:,b", "run(1)\n//# sourceMappingURL=data:,a", day, Some(Unclear)),
+            ("run(1)\n/* a */steal()", "run(1)\n/* a */", day, None),
             ("built(TIME,2)", "built(TIME,1)", unix, None),
             ("built('TIME', 'fffffff')", "built('TIME', 'dev')", iso, None),
             ("built('TIME');steal()", "built('TIME')", iso, None),
