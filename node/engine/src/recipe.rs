@@ -22,6 +22,9 @@ pub(crate) type Variables = BTreeMap<String, String>;
 /// The version of each tool. A major version such as `22` stands for its newest release.
 pub(crate) type ToolVersions = BTreeMap<ToolName, String>;
 
+/// The variable that tells a build its time, in Unix seconds.
+pub(crate) const EPOCH_VARIABLE: &str = "SOURCE_DATE_EPOCH";
+
 /// The newest version of the format.
 pub(crate) const VERSION: u32 = 1;
 

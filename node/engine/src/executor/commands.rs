@@ -12,7 +12,7 @@ use super::subject::{OwnRegistry, UploadValue, from_upload};
 use super::toolchains::{action, node};
 use crate::build_dir::{BuildError, Cause, Failure, TOOLS};
 use crate::ecosystem::{SHARED_BUILD, assist};
-use crate::recipe::Command;
+use crate::recipe::{Command, EPOCH_VARIABLE};
 
 const RUN: &str = include_str!("run.sh");
 
@@ -119,7 +119,7 @@ async fn start(session: &mut Session<'_>, command: &Command) -> Result<(), Build
     }
     task.variables.extend(command.env.clone());
     // The time of a Python package is that of its archive's members, which is often a tool's constant.
-    if session.recipe.output.of_node().is_some() && task.variables.contains_key("SOURCE_DATE_EPOCH") {
+    if session.recipe.output.of_node().is_some() && task.variables.contains_key(EPOCH_VARIABLE) {
         let options = task.variables.entry("NODE_OPTIONS".to_owned()).or_default();
         *options = format!("--require {TOOLS}/{} {options}", node::CLOCK);
     }

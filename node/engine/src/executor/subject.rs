@@ -15,7 +15,7 @@ use super::toolchains::cargo::Cargo;
 use crate::build_dir::Failure;
 use crate::ecosystem::assist;
 use crate::environment::Python;
-use crate::recipe::{FromUpload, Output, Recipe, RegistryDate, Variables, WrittenRecipe};
+use crate::recipe::{EPOCH_VARIABLE, FromUpload, Output, Recipe, RegistryDate, Variables, WrittenRecipe};
 
 /// The answer of a planner.
 #[derive(Clone, Debug)]
@@ -179,7 +179,9 @@ impl Plan {
         let reason = "the recipe does not ask for the registry of the release's day";
         assists
             .extend((recipe.registry_as_of != RegistryDate::Release).then(|| assist("newest-build-tools", "as the recipe says", reason)));
-        Ok(Self { recipe, assists, upload: self.upload })
+        let mut upload = self.upload;
+        upload.retain(|taken| !(matches!(taken.value, UploadValue::Time(_)) && recipe.env.contains_key(EPOCH_VARIABLE)));
+        Ok(Self { recipe, assists, upload })
     }
 }
 
@@ -194,7 +196,7 @@ impl Subject {
         let mut variables = from_upload!(self, UploadValue::VersionVariables(all) => all.clone()).unwrap_or_default();
         let of_commit = self.candidate.time.filter(|_| matches!(recipe.output, Output::Python(_)));
         let time = from_upload!(self, UploadValue::Time(time) => *time).or(of_commit);
-        variables.extend(time.map(|time| ("SOURCE_DATE_EPOCH".to_owned(), time.to_string())));
+        variables.extend(time.map(|time| (EPOCH_VARIABLE.to_owned(), time.to_string())));
         variables.extend(recipe.env.clone());
         variables
     }

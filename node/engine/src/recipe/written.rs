@@ -10,7 +10,7 @@ use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
 use toml::Spanned;
 
-use super::{Command, FromUpload, Install, Output, Recipe, RegistryDate, SourceLayout, ToolName, VERSION, Variables};
+use super::{Command, EPOCH_VARIABLE, FromUpload, Install, Output, Recipe, RegistryDate, SourceLayout, ToolName, VERSION, Variables};
 
 /// The maximum number of steps in each of the lists `install` and `build`.
 const STEPS_MAX: usize = 64;
@@ -231,6 +231,9 @@ fn check_command(command: &Command) -> Result<(), String> {
 
 fn check_variables(variables: &Variables) -> Result<(), String> {
     let is_name = |name: &str| !name.is_empty() && name.chars().all(|letter| letter.is_ascii_alphanumeric() || letter == '_');
+    if variables.get(EPOCH_VARIABLE).is_some_and(|time| time.parse::<u32>().is_err()) {
+        return Err(format!("{EPOCH_VARIABLE} must be a number of seconds since 1970"));
+    }
     variables.keys().find(|name| !is_name(name)).map_or(Ok(()), |name| Err(format!("{name:?} is not a valid variable")))
 }
 
@@ -314,6 +317,7 @@ mod tests {
             ("version = 1\nbuild = ['make']", "line 2: write each command as"),
             ("version = 1\n[[install]]\nuses = 'go/download'\n[[install]]\nuses = 'npm/install'\ndirectory = '../a'", "line 6: "),
             ("version = 1\n[source]\npath = '/usr'", "line 2: `path` must be"),
+            ("version = 1\n[env]\nSOURCE_DATE_EPOCH = '2024-06-11'", "line 2: SOURCE_DATE_EPOCH must be a number"),
             ("version = 1\n[env]\n'A=B' = 'c'", "line 2: \"A=B\" is not"),
             (&large, "line 3: a recipe may have at most 65536 bytes"),
             (&long, "line 130: a list may have at most 64"),
