@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 
 use quorate_inspect::checkout::tree;
 use quorate_inspect::registry::npm::release::manifest as release_manifest;
-use quorate_inspect::source::ResolveError;
+use quorate_inspect::source::{Candidate, ResolveError};
 use quorate_proto::PackageType;
 use quorate_registries::npm::packument::word;
 use serde_json::Value;
@@ -97,6 +97,16 @@ pub(crate) fn project_in(tree: &Path, folder: &Path, manifest_text: Vec<u8>) -> 
         project.siblings = siblings::needed(tree, &project.root, folder, &project.manifest)?;
     }
     Ok(project)
+}
+
+/// Returns the path at which GitHub Actions checks out the candidate, because bundlers write hashes of paths into their output.
+///
+/// A developer's checkout also has the repository's name, and lies deep in a home directory.
+pub(crate) fn checkout_path(candidate: &Candidate) -> Option<PathBuf> {
+    let name = candidate.source.uri.trim_end_matches('/').rsplit('/').next()?.trim_end_matches(".git");
+    let is_plain = name.chars().all(|letter| letter.is_ascii_alphanumeric() || "-_.".contains(letter)) && !name.starts_with('.');
+    let is_usable = candidate.source.commit.is_some() && is_plain && (1..=100).contains(&name.len());
+    is_usable.then(|| ["/home/runner/work", name, name].iter().collect())
 }
 
 /// Reads the `package.json` in a folder of the tree, if there is one.

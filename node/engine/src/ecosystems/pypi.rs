@@ -49,6 +49,7 @@ use crate::executor::subject::{OwnRegistry, Subject, UploadValue};
 use crate::executor::{Execution, Executor};
 use crate::fetch::Inputs;
 use crate::finding::Finding;
+use crate::node_project::checkout_path;
 use crate::rebuild::Built;
 use crate::recipe::{Git, Install, Output, Recipe, RegistryDate, WrittenRecipe};
 use crate::without;
@@ -331,6 +332,7 @@ impl Ecosystem for Pypi {
         if builder.is_none() && attempt.toolchain != Toolchain::AsOfUpload {
             if let Some(javascript) = javascript {
                 javascript.apply(&mut plan, basis.uploaded_at.map(Timestamp::unix_seconds), self.context.toolchains);
+                plan.recipe.source.path = checkout_path(candidate);
             }
             if let Some(translations) = translations {
                 translations.apply(&mut plan);

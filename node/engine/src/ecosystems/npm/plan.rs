@@ -90,7 +90,7 @@ pub(crate) fn plan(evidence: Evidence<'_>, attempt: Attempt) -> Result<(Plan, Ve
     recipe.env = commands.workflow.as_ref().map_or_default(|workflow| workflow.variables.clone());
     recipe.source.github_variables = commands.workflow.is_some() || attempt.steps == Steps::Written;
     if commands.is_built() {
-        recipe.source.path = source.repository_name.as_deref().map(checkout_path);
+        recipe.source.path.clone_from(&source.checkout);
     } else {
         recipe.source.git = Git::None;
     }
@@ -112,11 +112,6 @@ impl Evidence<'_> {
             (ToolchainUse::Exact, packer) => (packer, None),
         }
     }
-}
-
-/// Returns the path at which GitHub Actions checks out a repository. A developer's checkout is also named so, and lies deep in a home.
-pub(super) fn checkout_path(repository_name: &str) -> PathBuf {
-    ["/home/runner/work", repository_name, repository_name].iter().collect()
 }
 
 /// Returns the folder in `publishConfig`, else the one in which the release workflow publishes.

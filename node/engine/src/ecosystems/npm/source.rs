@@ -18,7 +18,7 @@ use semver::Version;
 
 pub use crate::executor::npm_lock as lock;
 pub use crate::node_project::{IGNORE_FILE, Project, declared_in, siblings};
-use crate::node_project::{MANIFEST_BYTES_MAX, bun, folders, manifest_in, project_in};
+use crate::node_project::{MANIFEST_BYTES_MAX, bun, checkout_path, folders, manifest_in, project_in};
 use stamped::{Stamps, Wanted};
 
 /// What a source says about one published npm package.
@@ -29,8 +29,8 @@ pub struct Source {
     pub(crate) folder: PathBuf,
     pub(crate) files: SourceFiles,
     pub(crate) commit: Option<String>,
-    /// The last part of the repository's address, if it can be the name of a folder.
-    pub(crate) repository_name: Option<String>,
+    /// Where the publisher has probably checked out the repository.
+    pub(crate) checkout: Option<PathBuf>,
     /// The time of the source, in Unix seconds.
     pub(crate) time: Option<i64>,
     /// The version of Bun, if the project uses it.
@@ -70,8 +70,8 @@ impl Source {
         };
         // The comparison reports an archive that cannot be read.
         let stamps = File::open(&release.path).and_then(|tarball| stamped::search(tarball, &wanted, is_made)).unwrap_or_default();
-        let (bun, repository_name) = (bun::version(tree, &project), repository_name(candidate));
-        Ok(Self { project, folder, files, commit, repository_name, time: candidate.time, bun, stamps })
+        let (bun, checkout) = (bun::version(tree, &project), checkout_path(candidate));
+        Ok(Self { project, folder, files, commit, checkout, time: candidate.time, bun, stamps })
     }
 }
 
@@ -98,13 +98,6 @@ impl SourceFiles {
     pub(crate) fn needs_build(&self) -> bool {
         !self.missing.is_empty() || self.all.difference(&self.same).any(|path| path != "package.json")
     }
-}
-
-/// Returns the name under which `git clone` would check out the candidate.
-pub(super) fn repository_name(candidate: &Candidate) -> Option<String> {
-    let name = candidate.source.uri.trim_end_matches('/').rsplit('/').next()?.trim_end_matches(".git");
-    let is_plain = name.chars().all(|letter| letter.is_ascii_alphanumeric() || "-_.".contains(letter)) && !name.starts_with('.');
-    (candidate.source.commit.is_some() && is_plain && (1..=100).contains(&name.len())).then(|| name.to_owned())
 }
 
 /// Finds the package in a tree: in the folder that the publisher names, then at the top, then in folders below.

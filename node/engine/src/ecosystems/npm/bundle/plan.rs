@@ -8,9 +8,9 @@ use quorate_proto::result::Phase;
 use super::project::BundleProject;
 use crate::build_dir::Failure;
 use crate::ecosystem::ToolchainUse;
-use crate::ecosystems::npm::plan::{checkout_path, era, installer};
-use crate::ecosystems::npm::source::repository_name;
+use crate::ecosystems::npm::plan::{era, installer};
 use crate::executor::subject::{FileList, Plan, UploadValue};
+use crate::node_project::checkout_path;
 use crate::recipe::{Command, Directory, Git, Output, Recipe, RegistryDate, Versions};
 
 /// Plans the build that must write the files in `bundled`. Pure.
@@ -44,7 +44,7 @@ pub(super) fn plan(
     recipe.registry_as_of = RegistryDate::Today;
     // The tree is already a new repository without the generated files.
     (recipe.source.git, recipe.source.github_variables) = (Git::None, true);
-    recipe.source.path = repository_name(candidate).as_deref().map(checkout_path);
+    recipe.source.path = checkout_path(candidate);
     recipe.tools = node.and_then(|major| era::with_node(&newest, major)).unwrap_or(newest).versions();
     recipe.tools.extend(other);
     recipe.install = vec![install];

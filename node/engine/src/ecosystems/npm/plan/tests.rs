@@ -35,8 +35,8 @@ fn printed(fields: &Value, files: &[(&str, &str)], missing: &[&str]) -> String {
     };
     let (folder, project) = find(tree.path(), &facts.name, &facts.version, None).unwrap();
     let files = SourceFiles { missing: missing.iter().map(|path| (*path).to_owned()).collect(), ..SourceFiles::default() };
-    let (commit, repository_name, bun) = (Some("1".repeat(40)), Some("demo".to_owned()), bun::version(tree.path(), &project));
-    let source = Source { project, folder, files, commit, repository_name, bun, ..Source::default() };
+    let (commit, checkout, bun) = (Some("1".repeat(40)), Some("/home/runner/work/demo/demo".into()), bun::version(tree.path(), &project));
+    let source = Source { project, folder, files, commit, checkout, bun, ..Source::default() };
     let settings = Settings::new();
     let (date, toolchains) = (Some(1_725_000_000), ToolchainUse::Exact);
     let evidence = Evidence { facts: &facts, source: &source, settings: &settings, date, zlib: None, toolchains };
