@@ -357,8 +357,10 @@ fn fixed_variables() -> BTreeMap<String, String> {
     [("PATH", path.as_str()), ("LC_ALL", "C.UTF-8"), ("TZ", "UTC")].map(|(name, value)| (name.to_owned(), value.to_owned())).into()
 }
 
+/// Returns the last lines of a log, without the warnings of package managers, because those can follow the error and hide it.
 fn tail(log: &str) -> String {
-    let lines: Vec<_> = log.lines().filter(|line| !line.trim().is_empty()).collect();
+    const WARNINGS: [&str; 5] = ["npm warn", "npm WARN", "YN0002:", "YN0060:", "YN0086:"];
+    let lines: Vec<_> = log.lines().filter(|line| !line.trim().is_empty() && !WARNINGS.iter().any(|mark| line.contains(mark))).collect();
     lines[lines.len().saturating_sub(SUMMARY_LINES_MAX)..].join("\n")
 }
 
@@ -374,6 +376,12 @@ fn shortened(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn warnings_do_not_hide_an_error() {
+        let warnings = "➤ YN0060: │ a peer has another version\nnpm warn deprecated\n".repeat(SUMMARY_LINES_MAX);
+        assert_eq!(tail(&format!("➤ YN0028: the lock file would change\n{warnings}")), "➤ YN0028: the lock file would change");
+    }
 
     #[test]
     fn summaries_are_short_and_have_no_control_characters() {
