@@ -38,7 +38,7 @@ const NPM: Signs = Signs {
         ("clean-publish", ""),
     ],
     actions: &["js-devtools/npm-publish", "changesets/action", "cycjimmy/semantic-release-action"],
-    tools: &["actions/setup-node", "pnpm/action-setup", "npm", "pnpm", "yarn"],
+    tools: &["actions/setup-node", "pnpm/action-setup", "node", "npm", "pnpm", "yarn"],
 };
 const PYPI: Signs = Signs {
     commands: &[

@@ -10,8 +10,8 @@ use super::scripts::{self, Step};
 use crate::ecosystems::npm::source::Project;
 
 /// Programs that check.
-const PROGRAMS: &str = "attw ava biome c8 eslint jasmine jest jshint karma mocha nyc oxlint prettier publint size-limit standard tap tape \
-                        tsd tslint vitest xo";
+const PROGRAMS: &str = "attw ava biome c8 cypress eslint jasmine jest jshint karma mocha nyc oxlint playwright prettier publint \
+                        size-limit standard tap tape tsd tslint vitest xo";
 /// Options with which they change files.
 const WRITING: [&str; 4] = ["--write", "--fix", "--apply", "-w"];
 /// Families of packages that check or release. Each has its plugins, such as `karma-firefox-launcher`, and its scope.

@@ -22,7 +22,7 @@ const CHECKOUT_TOOLS: [&str; 8] = ["husky", "is-ci", "pinst", "simple-git-hooks"
 /// Programs that build with tools from a network, which a build has not.
 const ONLINE_PROGRAMS: [&str; 5] = ["bazel", "bazelisk", "ibazel", "docker", "podman"];
 /// First words of the names of scripts that only check files.
-const CHECKS: [&str; 7] = ["test", "lint", "audit", "typecheck", "coverage", "tdd", "size"];
+const CHECKS: [&str; 10] = ["test", "lint", "audit", "typecheck", "coverage", "tdd", "size", "e2e", "playwright", "cypress"];
 /// First words of script names that publishing runs and that make no files.
 const IDLE: [&str; 12] =
     ["test", "lint", "audit", "typecheck", "check", "coverage", "format", "release", "version", "publish", "clean", "size"];

@@ -182,7 +182,8 @@ mod tests {
 
     #[test]
     fn installations_and_checks_are_left_out() {
-        let idle = "run: npm ci, run: yarn --immutable, run: npm i -g npm@11, run: pnpm lint, run: npm test, run: git push, run: echo a > ~/.npmrc";
+        let idle = "run: npm ci, run: yarn --immutable, run: npm i -g npm@11, run: pnpm lint, run: npm test, run: npx playwright install, \
+                    run: pnpm run e2e, run: git push, run: echo a > ~/.npmrc";
         assert_eq!(assists(&format!("out: {{ steps: [{idle}, run: npm publish] }}")), [""; 0]);
         let building = "{ run: pnpm build, env: { MODE: a } }, run: echo 1 > VERSION, { run: make, shell: pwsh }, run: wget a && tar xf a";
         assert_eq!(

@@ -36,7 +36,7 @@ async fn the_script_that_publishes_runs_until_its_upload_fails() {
 
 #[tokio::test]
 async fn the_command_for_another_repositorys_workflow_runs() {
-    let call = "uses: acme/flows/.github/workflows/publish.yml@main, with: { build-command: npm ci && sh make.sh }";
+    let call = "uses: acme/flows/.github/workflows/publish.yml@main, with: { build-command: node -v && sh make.sh }";
     let workflow = format!("jobs: {{ out: {{ {call} }} }}");
     let package = package(None, json!({}), &[(".github/workflows/release.yml", &workflow)], |_| String::new());
     assert_eq!(package.answers(["1.2.0", "1.3.0"]).await, ANSWERS);
