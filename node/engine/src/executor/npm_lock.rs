@@ -17,6 +17,8 @@ use crate::recipe::ToolName;
 pub(crate) const LOCK_BYTES_MAX: u64 = 64 << 20;
 /// Most versions to read from a lock file.
 const PINS_MAX: usize = 20_000;
+/// The version that yarn 2 and later write for a package of the workspace, which no registry has.
+const OF_WORKSPACE: &str = "0.0.0-use.local";
 /// Longest checksum, in bytes.
 const INTEGRITY_BYTES_MAX: usize = 1000;
 
@@ -146,7 +148,8 @@ pub(crate) fn read(tree: &Path, directories: &[&Path], client: ToolName) -> io::
 /// Returns the versions of the entries that have a valid name and version, and the requirements that lead to them.
 fn valid_pins(entries: Vec<Pin>) -> (Pins, Choices) {
     let (mut pins, mut choices) = (Pins::new(), Choices::new());
-    let valid = |pin: Pin| Some((pin.name.parse().ok()?, version(pin.version.as_deref()?)?.to_string(), pin));
+    let valid =
+        |pin: Pin| Some((pin.name.parse().ok()?, version(pin.version.as_deref().filter(|text| *text != OF_WORKSPACE)?)?.to_string(), pin));
     for (name, version, pin) in entries.into_iter().filter_map(valid).take(PINS_MAX) {
         for (required, range) in &pin.requests {
             // An alias or an address keeps its range.
@@ -194,7 +197,7 @@ mod tests {
     fn both_generations_of_yarns_lock_pin() {
         let classic = "# yarn lockfile v1\n\n\n\"@s/a@^1.0.0\", \"@s/a@^1.1.0\":\n  version \"1.1.0\"\n  resolved \"https://x/y#z\"\n  integrity sha512-x\n  dependencies:\n    b \"^2\"\n\nb@^2:\n  version \"2.0.0\"\n";
         assert_eq!(pinned(LockKind::Yarn, classic), ["@s/a@1.1.0 sha512-x", "b@2.0.0 -"]);
-        let berry = "__metadata:\n  version: 6\n\n\"@s/a@npm:^1.0.0, @s/a@npm:1\":\n  version: 1.1.0\n  checksum: abc\n\n\"alias@npm:real@^3\":\n  version: 3.0.0\n";
+        let berry = "__metadata:\n  version: 6\n\n\"@s/a@npm:^1.0.0, @s/a@npm:1\":\n  version: 1.1.0\n  checksum: abc\n\n\"own@^1, own@workspace:own\":\n  version: 0.0.0-use.local\n\n\"alias@npm:real@^3\":\n  version: 3.0.0\n";
         assert_eq!(pinned(LockKind::Yarn, berry), ["@s/a@1.1.0 -", "real@3.0.0 -"]);
     }
 

@@ -155,10 +155,16 @@ function changeNested(packages) {
 // Changes a lock file like its manifests, because `npm ci` refuses one that differs from them.
 function changeLock(lock, root) {
   let changed = changeNested(lock.dependencies);
+  const ranges = new Set();
+  for (const [, entry] of entries(lock.packages)) {
+    for (const kind of KINDS) entries(entry && entry[kind]).forEach(([, range]) => ranges.add(range));
+  }
+  // A package that is required by the address of its archive has that address in the lock file.
+  const isOutside = (resolved) => /^git[+@:]/.test(resolved) || (isAddress(resolved) && ranges.has(resolved));
   for (const [place, entry] of entries(lock.packages)) {
     if (!entry || typeof entry !== 'object') continue;
     if (changeRequirements(entry, place.includes('node_modules/') ? null : path.join(root, place))) changed = true;
-    if (place.includes('node_modules/') && typeof entry.resolved === 'string' && /^git[+@:]/.test(entry.resolved)) {
+    if (place.includes('node_modules/') && typeof entry.resolved === 'string' && isOutside(entry.resolved)) {
       delete lock.packages[place];
       changed = true;
     }
