@@ -82,7 +82,7 @@ pub(crate) enum FromUpload {
     Version,
     /// The commit that the package names.
     Commit,
-    /// The time of the archive's members. For npm, it starts the clock of Node.js at the time of the commit.
+    /// The time of the archive's members. For npm, the day on which the clock of Node.js starts. `SOURCE_DATE_EPOCH` in `env` replaces it.
     Time,
     /// The names of the published files. They choose the packed directory, and decide `if-files-are-missing`.
     FileList,
