@@ -487,3 +487,17 @@ async fn each_requirement_gets_the_version_that_yarn_chose_for_it() {
     let Some(finding) = rebuilt_from(&source, &published, helpers).await else { return };
     assert_eq!(judged(&finding, "foreign-lock"), (true, true), "{:?}", finding.outcome);
 }
+
+/// npm up to 11.6 downloads even a locked package that nothing requires. The machine's npm may be newer, so this reads the lock file.
+#[test]
+fn a_locked_archive_from_outside_the_registry_is_left_out() {
+    let (folder, far) = (tempfile::tempdir().unwrap(), "https://forge.example/far/tarball/v1");
+    let near = json!({ "resolved": "https://registry.example/near/-/near-1.0.0.tgz", "dependencies": { "far": far } });
+    let lock = json!({ "packages": { "node_modules/near": near, "node_modules/far": { "resolved": far } } });
+    let (script, path) = (folder.path().join("manifests.js"), folder.path().join("package-lock.json"));
+    std::fs::write(&script, include_str!("../../../engine/src/executor/npm/scripts/manifests.js")).unwrap();
+    std::fs::write(&path, lock.to_string()).unwrap();
+    assert!(Command::new("node").arg(script).arg("change").current_dir(&folder).status().unwrap().success());
+    let changed: serde_json::Value = serde_json::from_slice(&std::fs::read(path).unwrap()).unwrap();
+    assert_eq!(changed["packages"].as_object().unwrap().keys().collect::<Vec<_>>(), ["node_modules/near"]);
+}

@@ -127,7 +127,7 @@ async fn a_python_that_may_not_be_downloaded_is_named() {
     bench.config.toolchains = ToolchainUse::Machine;
     let finding = bench.rebuild().await.unwrap();
     let nearest = finding.assists.iter().find(|assist| assist.name == "nearest-toolchain").unwrap();
-    assert!(nearest.reason.contains("needs Python 3.30"), "{nearest:?}");
+    assert!(nearest.reason.contains("Python 3.30, but this node may use only"), "{nearest:?}");
 }
 
 #[tokio::test]
