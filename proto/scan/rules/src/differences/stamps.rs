@@ -1,12 +1,9 @@
 //! Recognises the time and the commit ID that a build writes into its output.
 
 use super::DifferenceWeight;
+use crate::contents::vocabulary::is_time_word;
 use crate::git::abbreviates;
 use crate::syntax::Language;
-
-/// The words in the usual notations of a time. Each may be shortened to three letters.
-const TIME_WORDS: &str = "Monday Tuesday Wednesday Thursday Friday Saturday Sunday January February March April May June July August \
-                          September October November December GMT UTC";
 
 /// The texts of one generated file.
 #[derive(Clone, Copy)]
@@ -103,7 +100,7 @@ fn time_length(text: &str) -> Option<usize> {
         let Some(separator) = separator.into_iter().find(|separator| text[end..].starts_with(separator)) else { break };
         start = end + separator.len();
     }
-    (parts.len() >= 3 && parts.iter().any(|part| part.len() == 4 && part.starts_with("20"))).then_some(end)
+    (parts.len() >= 3 && parts.into_iter().any(is_year)).then_some(end)
 }
 
 fn is_number(word: &str) -> bool {
@@ -116,10 +113,6 @@ fn is_unix_time(word: &str) -> bool {
 
 fn is_year(word: &str) -> bool {
     is_number(word) && word.starts_with("20") && word.len() == 4
-}
-
-fn is_time_word(word: &str) -> bool {
-    TIME_WORDS.split(' ').any(|whole| word == whole || word == &whole[..3])
 }
 
 fn word(text: &str) -> &str {
