@@ -51,7 +51,7 @@ use crate::fetch::Inputs;
 use crate::finding::Finding;
 use crate::node_project::checkout_path;
 use crate::rebuild::Built;
-use crate::recipe::{Git, Install, Output, Recipe, RegistryDate, WrittenRecipe};
+use crate::recipe::{EPOCH_VARIABLE, Git, Install, Output, Recipe, RegistryDate, WrittenRecipe};
 use crate::without;
 use crate::workflow;
 use generated::Published;
@@ -258,7 +258,7 @@ impl Ecosystem for Pypi {
         let hints =
             image::hints(&publications, &release.file, &folder).unwrap_or_else(|| Hints::of(&publications, release.facts.target, &folder));
         let compressed = compressed::find(tree, &folder, &manifest.text, &release.facts.metadata.compressed);
-        let published = (candidate.source.kind == SourceKind::Git).then(|| Published::read(tree, &folder, &release.path));
+        let published = (candidate.source.kind == SourceKind::Git).then(|| Published::new(tree, &folder, &release.path));
         let javascript = published.as_ref().and_then(|published| {
             let named = hints.node_folder.as_deref();
             JavaScript::find(tree, &javascript::Package { folder: &folder, manifests: &manifest.text, published, named })
@@ -359,7 +359,7 @@ impl Ecosystem for Pypi {
     fn describe(&self, BuildPlan { execution, builder }: &BuildPlan) -> Described {
         let Recipe { source, install, build, output: Output::Python(step), .. } = &execution.recipe else { return Described::default() };
         let mut variables = execution.variables();
-        let epoch = variables.remove("SOURCE_DATE_EPOCH").unwrap_or_default();
+        let epoch = variables.remove(EPOCH_VARIABLE).unwrap_or_default();
         let requires: Vec<_> = step.requires.iter().chain(install.iter().flat_map(Install::of_pip)).map(String::as_str).collect();
         let mut parameters = object(json!({
             "backend": step.backend,

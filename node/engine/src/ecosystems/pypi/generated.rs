@@ -1,5 +1,6 @@
 //! Finds the files of a published Python package that its source lacks, because a step before the backend may have to make them.
 
+use std::cell::OnceCell;
 use std::fs::File;
 use std::path::{Path, PathBuf};
 
@@ -17,20 +18,23 @@ pub(super) struct Published<'a> {
     tree: &'a Path,
     /// The directories of the tree that may correspond to the top of the archive, such as `src`.
     parents: Vec<PathBuf>,
-    names: Vec<String>,
+    file: &'a Path,
+    /// The names of its members. A source distribution must be unpacked for them, so they are read only when they are needed.
+    names: OnceCell<Vec<String>>,
 }
 
 impl<'a> Published<'a> {
     /// `folder` is the package's directory in the tree. A `file` that cannot be read has no members.
-    pub(super) fn read(tree: &'a Path, folder: &Path, file: &Path) -> Self {
+    pub(super) fn new(tree: &'a Path, folder: &Path, file: &'a Path) -> Self {
         let top = tree.join(folder);
         let inner = tree::levels(&top, &[".git", "node_modules"]).take(2).flatten().take(PARENTS_MAX);
-        Self { tree, parents: inner.map(|inner| folder.join(inner)).collect(), names: names_in(file).unwrap_or_default() }
+        Self { tree, parents: inner.map(|inner| folder.join(inner)).collect(), file, names: OnceCell::new() }
     }
 
     /// Returns the members with one of these extensions that the source lacks.
     pub(super) fn generated(&self, extensions: &[&str]) -> impl Iterator<Item = &Path> {
-        let of_kind = self.names.iter().filter(|name| extensions.contains(&extension(name))).take(NAMES_MAX);
+        let names = self.names.get_or_init(|| names_in(self.file).unwrap_or_default());
+        let of_kind = names.iter().filter(|name| extensions.contains(&extension(name))).take(NAMES_MAX);
         of_kind.map(Path::new).filter(|name| self.in_source(name).is_none())
     }
 

@@ -40,11 +40,11 @@ pub(super) struct Package<'a> {
 impl JavaScript {
     /// Returns the project if the package has a script or a style sheet that the source lacks.
     pub(super) fn find(tree: &Path, package: &Package<'_>) -> Option<Self> {
-        package.published.generated(&WEB_EXTENSIONS).next()?;
         let read = |path: PathBuf| tree::read(tree, path, MANIFEST_BYTES_MAX).ok().flatten();
         let near = package.named.into_iter().chain(package.folder.ancestors()).map(Path::to_owned);
         let below = std::iter::once_with(|| node_project::folders(tree)).flatten().filter(|folder| folder.starts_with(package.folder));
         let (manifest, folder) = near.chain(below).find_map(|folder| Some((read(folder.join("package.json"))?, folder)))?;
+        package.published.generated(&WEB_EXTENSIONS).next()?;
         let project = node_project::project_in(tree, &folder, manifest).ok()?;
         let hook = read(package.folder.join(HOOK_FILE)).unwrap_or_default();
         let is_built_by_backend = names_program(package.manifests) || names_program(&String::from_utf8_lossy(&hook));

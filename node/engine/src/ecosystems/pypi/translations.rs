@@ -14,8 +14,9 @@ use crate::recipe::{Command, Install};
 const BUILD_CODE: [&str; 2] = ["setup.py", super::javascript::HOOK_FILE];
 const COMPILERS: [&str; 6] = ["babel", "compile_catalog", "compilemessages", "gettext", "msgfmt", "polib"];
 const FILE_BYTES_MAX: u64 = 4 << 20;
-/// The maximum number of directories with translations.
+/// The maximum number of directories with translations, and their maximum depth.
 const FOLDERS_MAX: usize = 32;
+const DEPTH_MAX: usize = 10;
 
 /// The `.po` files of a source, whose `.mo` files were published but not committed.
 #[derive(Clone, Debug)]
@@ -29,6 +30,11 @@ pub(super) struct Translations {
 impl Translations {
     /// `folder` is the package's directory in the tree.
     pub(super) fn find(tree: &Path, folder: &Path, published: &Published<'_>) -> Option<Self> {
+        // gettext expects each file at `LANGUAGE/LC_MESSAGES/DOMAIN.mo`.
+        tree::levels(&tree.join(folder), &[".git", "node_modules"])
+            .take(DEPTH_MAX)
+            .flatten()
+            .find(|inner| inner.ends_with("LC_MESSAGES"))?;
         let text = |path: &Path| {
             String::from_utf8_lossy(&tree::read(tree, path, FILE_BYTES_MAX).ok().flatten().unwrap_or_default()).to_lowercase()
         };
@@ -37,7 +43,6 @@ impl Translations {
         if BUILD_CODE.iter().map(|name| text(&folder.join(name))).any(|code| COMPILERS.iter().any(|word| code.contains(word))) {
             return None;
         }
-        // gettext expects each file at `LANGUAGE/LC_MESSAGES/DOMAIN.mo`.
         let folders: BTreeSet<_> = sources.iter().filter_map(|source| source.ancestors().nth(3).map(Path::to_owned)).collect();
         (1..=FOLDERS_MAX).contains(&folders.len()).then_some(Self { folders, is_for_babel })
     }

@@ -55,7 +55,9 @@ async fn a_node_project_is_installed_for_the_backend_or_built_before_it() {
             project.bench.config.registries.insert("npm".to_owned(), helper_registry().await);
             let finding = project.rebuild(version, PURE).await.unwrap();
             assert_eq!(answer(&finding), expected, "{hook} {:?}", finding.attempts);
-            let inputs = finding.provenance.unwrap().predicate.build_definition.resolved_dependencies;
+            let build = finding.provenance.unwrap().predicate.build_definition;
+            assert_eq!(build.internal_parameters["recipe"]["source"]["path"], "/home/runner/work/demo/demo");
+            let inputs = build.resolved_dependencies;
             assert!(inputs.iter().any(|input| input.uri.as_deref() == Some("pkg:npm/helper@1.0.0")), "{inputs:?}");
         }
     }
