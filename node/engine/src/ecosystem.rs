@@ -98,10 +98,18 @@ impl Context {
     /// `None` if the channel lacks the version, or the node uses only installed tools. A channel that fails is an error that
     /// says nothing about the release.
     pub async fn toolchain(&self, kind: Kind, version: &str) -> Result<Option<Toolchain>, BuildError> {
+        self.downloaded(self.downloads().get(kind, version)).await
+    }
+
+    /// Runs a `download`, unless the node uses only installed tools. Returns `None` also if the channel lacks the toolchain.
+    pub(crate) async fn downloaded(
+        &self,
+        download: impl Future<Output = Result<Toolchain, DownloadError>>,
+    ) -> Result<Option<Toolchain>, BuildError> {
         if self.toolchains == ToolchainUse::Machine {
             return Ok(None);
         }
-        match self.downloads().get(kind, version).await {
+        match download.await {
             Ok(toolchain) => Ok(Some(toolchain)),
             Err(DownloadError::NotOffered { .. }) => Ok(None),
             Err(error) => Err(BuildError::Registry(crate::proxy::describe(&error))),

@@ -15,6 +15,7 @@
 pub mod build_dir;
 #[cfg_attr(doc, doc(hidden))]
 pub mod changes;
+mod compiled;
 pub mod debian_archive;
 #[cfg_attr(doc, doc(hidden))]
 pub mod doctor;

@@ -45,8 +45,8 @@ pub(crate) struct Recipe {
     #[serde(default, skip_serializing_if = "is_default")]
     pub(crate) source: SourceLayout,
     /// The versions of `node`, `npm`, `pnpm`, `yarn`, `bun`, `python`, `cargo`, `go`, `java` and `maven`. A major version stands for its
-    /// newest release, and the nearest one replaces a version that the registry lacks. Python's third number is ignored. `rust` adds the
-    /// machine's cargo and rustc.
+    /// newest release, and the nearest one replaces a version that the registry lacks. Python's third number is ignored. `rust` adds cargo
+    /// and rustc, which are the machine's unless the version has three numbers.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) tools: ToolVersions,
     /// The variables of the commands and the output.
@@ -98,7 +98,7 @@ pub(crate) enum FromUpload {
     ManifestEdits,
     /// The order in which pnpm has written the same requirements.
     DependencyOrder,
-    /// The spelling of the archive's top directory and of Python's metadata directories.
+    /// The spelling of the archive's top directory, of Python's metadata directories, and of the directory of an addon's crates.
     Names,
     /// Which data files were published compressed.
     CompressedData,
@@ -155,7 +155,7 @@ pub(crate) enum ToolName {
     Python,
     /// The cargo that packs a crate.
     Cargo,
-    /// The machine's cargo and rustc, for commands that compile.
+    /// cargo and rustc, for commands that compile.
     Rust,
     Go,
     Java,

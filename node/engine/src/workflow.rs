@@ -136,6 +136,11 @@ pub(crate) fn all_jobs(root: &Path) -> Vec<Job> {
     linked.map(|linked| linked.job).collect()
 }
 
+/// Reads the text of each workflow of the tree `root`.
+pub(crate) fn texts(root: &Path) -> impl Iterator<Item = String> {
+    workflows_in(root).into_iter().filter_map(|path| text_in(root, &path))
+}
+
 /// Returns whether an action only prepares the runner, which the node does itself.
 pub(crate) fn prepares_runner(action: &str) -> bool {
     RUNNER_ACTIONS.iter().any(|part| action.contains(part))

@@ -11,8 +11,9 @@ mod plan;
 mod rebuild;
 mod recipes;
 
+pub use crate::compiled::{Compiled, Program};
 pub(crate) use caches::BuildCaches;
-pub use rebuild::{Compiled, Program, Request, compile};
+pub use rebuild::{Request, compile};
 
 /// The key of the module proxy among the configured registries.
 pub const REGISTRY: &str = quorate_inspect::services::GO_PROXY;

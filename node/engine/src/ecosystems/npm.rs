@@ -3,6 +3,8 @@
 //! [`source`] reads the project, [`plan`] infers a recipe from it, and the executor runs that. If the result does not match, `attempts`
 //! decides whether another recipe is worth a try. This module only connects them with the registry and the pipeline.
 
+pub(crate) mod addon;
+pub(crate) mod addon_info;
 mod attempts;
 pub(crate) mod bundle;
 pub mod plan;

@@ -101,6 +101,8 @@ pub(crate) enum UploadValue {
     DependencyOrder(Vec<u8>),
     /// The name of the published archive's top folder.
     TopFolder(String),
+    /// The directory in which the publisher's cargo has unpacked crates. Commands get it as `QUORATE_CRATES`.
+    CratesFolder(String),
     /// The spellings in the names of a Python package's members.
     PythonNames(Names),
     /// The data files of the tree that were published compressed.
@@ -197,6 +199,7 @@ impl Subject {
         let of_commit = self.candidate.time.filter(|_| matches!(recipe.output, Output::Python(_)));
         let time = from_upload!(self, UploadValue::Time(time) => *time).or(of_commit);
         variables.extend(time.map(|time| (EPOCH_VARIABLE.to_owned(), time.to_string())));
+        variables.extend(from_upload!(self, UploadValue::CratesFolder(folder) => ("QUORATE_CRATES".to_owned(), folder.clone())));
         variables.extend(recipe.env.clone());
         variables
     }
@@ -222,7 +225,7 @@ impl UploadValue {
             Self::Licences(_) | Self::JarDocuments(_) => FromUpload::Licences,
             Self::PackageJsonEdits(_) | Self::CargoManifests(_) => FromUpload::ManifestEdits,
             Self::DependencyOrder(_) => FromUpload::DependencyOrder,
-            Self::TopFolder(_) | Self::PythonNames(_) => FromUpload::Names,
+            Self::TopFolder(_) | Self::CratesFolder(_) | Self::PythonNames(_) => FromUpload::Names,
             Self::CompressedData(_) => FromUpload::CompressedData,
             Self::LockFile(..) => FromUpload::LockFile,
             Self::Dependencies(_) => FromUpload::Dependencies,

@@ -94,7 +94,7 @@ impl ToolSources {
                 }
                 ToolName::Cargo => tools.cargo = Some(cargo_of(&self.cargos, wanted, subject).await?),
                 ToolName::Rust => {
-                    tools.rust = cargo::compiler(wanted).await;
+                    tools.rust = cargo::compiler(context, wanted).await?;
                     let reason = "the build starts cargo, and this node has these versions";
                     tools.assists.extend(tools.rust.iter().map(|rust| assist("workflow-cargo", &tools_in_words(&rust.tools), reason)));
                 }

@@ -31,6 +31,10 @@ const OTHER_BUILDS: [&str; 3] = ["pypy", "graalpy", "debug"];
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Product {
     Cargo,
+    /// cargo and rustc.
+    Rust,
+    /// The standard library that rustc needs to compile for x86-64 Linux. Its package is for every platform.
+    RustLibrary,
     Go,
     Java,
     Python,
@@ -47,11 +51,22 @@ impl Product {
     /// The package that has the program.
     pub(super) fn package(self) -> &'static str {
         match self {
-            Self::Cargo => "rust",
+            Self::Cargo | Self::Rust => "rust",
+            Self::RustLibrary => "rust-std-x86_64-unknown-linux-gnu",
             Self::Go => "go",
             Self::Java => "openjdk",
             Self::Python => "python",
         }
+    }
+
+    /// Returns a part of the toolchain that comes in a package for every platform.
+    pub(super) fn common_part(self) -> Option<Self> {
+        (self == Self::Rust).then_some(Self::RustLibrary)
+    }
+
+    /// Returns what follows the version in the name of its directory, so that a cargo with rustc is not taken for one without.
+    pub(super) fn mark(self) -> &'static str {
+        if self == Self::Rust { "@rustc" } else { "" }
     }
 
     /// The only file to unpack, if one is enough.
@@ -64,6 +79,7 @@ impl Product {
         let is_below = |folders: &[&str]| folders.iter().any(|folder| path.starts_with(folder));
         match self {
             Self::Cargo => self.only_file() == Some(path),
+            Self::Rust | Self::RustLibrary => is_below(&["bin/cargo", "bin/rustc", "lib"]),
             Self::Go => {
                 let is_test = path.iter().any(|part| part == "testdata") || path.to_string_lossy().ends_with("_test.go");
                 is_below(&["bin", "go"]) && !is_below(&["go/api", "go/doc", "go/test"]) && !is_test
@@ -92,7 +108,7 @@ impl Product {
         package.name == self.package() && !is_free_threaded && !OTHER_BUILDS.iter().any(|word| package.build.contains(word))
     }
 
-    /// cargo, Go and Java need only the system's own libraries.
+    /// Rust, Go and Java need only the system's own libraries.
     fn requirements(self, package: &Package) -> impl Iterator<Item = &str> {
         let is_needed = |name: &str| !name.starts_with('_') && !name.starts_with("ld_impl") && !LEFT_OUT.contains(&name);
         package.depends.iter().map(String::as_str).filter(move |text| self == Self::Python && is_needed(name_of(text)))

@@ -1,4 +1,4 @@
-//! Downloads cargo, Go, Java and Python from conda-forge. Every package must have the SHA-256 that the channel's list states.
+//! Downloads Rust, Go, Java and Python from conda-forge. Every package must have the SHA-256 that the channel's list states.
 //!
 //! Only the unpacked files stay in the cache, and an excerpt of the list for each toolchain.
 
@@ -69,47 +69,68 @@ impl Downloads {
     ///
     /// A download goes on when the caller stops waiting, so that the next caller finds the toolchain.
     pub async fn get(&self, kind: Kind, version: &str) -> Result<Toolchain, DownloadError> {
+        let product = Product::of(kind).ok_or_else(|| DownloadError::NotOffered { kind, version: version.to_owned() })?;
+        self.in_background(kind, product, version).await
+    }
+
+    /// Gets cargo together with its rustc, in a version such as `1.95.0`.
+    pub(crate) async fn rust(&self, version: &str) -> Result<Toolchain, DownloadError> {
+        self.in_background(Kind::Cargo, Product::Rust, version).await
+    }
+
+    async fn in_background(&self, kind: Kind, product: Product, version: &str) -> Result<Toolchain, DownloadError> {
         let (this, version) = (self.clone(), version.to_owned());
-        let task = traffic::within(traffic::current(), async move { this.cached_or_new(kind, &version).await });
+        let task = traffic::within(traffic::current(), async move { this.cached_or_new(kind, product, &version).await });
         tokio::spawn(task).await.map_err(io::Error::other)?
     }
 
-    /// The same without a download.
+    /// The same as [`Self::get`], without a download.
     pub async fn cached(&self, kind: Kind, version: &str) -> Option<Toolchain> {
-        let toolchains = ToolchainCache::new(&self.cache);
-        let newest = toolchains.versions(kind).into_iter().filter(|own| is_release_of(own, version)).max_by_key(|own| numbers(own))?;
-        blocking(move || Ok(toolchains.get(kind, &newest))).await.ok().flatten()
+        self.cached_product(kind, Product::of(kind)?, version).await
     }
 
-    async fn cached_or_new(&self, kind: Kind, version: &str) -> Result<Toolchain, DownloadError> {
+    async fn cached_product(&self, kind: Kind, product: Product, version: &str) -> Option<Toolchain> {
+        let toolchains = ToolchainCache::new(&self.cache);
+        let names = toolchains.versions(kind);
+        let versions = names.iter().filter_map(|name| name.strip_suffix(product.mark()));
+        let name = versions.filter(|own| is_release_of(own, version)).max_by_key(|own| numbers(own))?.to_owned() + product.mark();
+        blocking(move || Ok(toolchains.get(kind, &name))).await.ok().flatten()
+    }
+
+    async fn cached_or_new(&self, kind: Kind, product: Product, version: &str) -> Result<Toolchain, DownloadError> {
         let not_offered = || DownloadError::NotOffered { kind, version: version.to_owned() };
-        let (product, subdir) = Product::of(kind).zip(Subdir::current()).ok_or_else(not_offered)?;
-        if let Some(toolchain) = self.cached(kind, version).await {
+        let subdir = Subdir::current().ok_or_else(not_offered)?;
+        if let Some(toolchain) = self.cached_product(kind, product, version).await {
             return Ok(toolchain);
         }
         let toolchains = ToolchainCache::new(&self.cache);
         let _lock = blocking(move || toolchains.lock(kind.name())).await?;
         // Another process may have finished it while this one waited for the lock.
-        if let Some(toolchain) = self.cached(kind, version).await {
+        if let Some(toolchain) = self.cached_product(kind, product, version).await {
             return Ok(toolchain);
         }
-        let folder = file_in(&channel::address(self.mirror.as_deref())?, &format!("{subdir}/"))?;
-        let excerpt = self.excerpt(&folder, product).await?;
-        let packages = product.choose(&excerpt, version).ok_or_else(not_offered)?;
-        tracing::info!(%kind, version = packages[0].version, "downloading a toolchain");
-        self.install(kind, product, &folder, &packages).await
+        let mut packages = Vec::new();
+        for (part, subdir) in [(product, subdir)].into_iter().chain(product.common_part().map(|part| (part, Subdir::NoArch))) {
+            let folder = file_in(&channel::address(self.mirror.as_deref())?, &format!("{subdir}/"))?;
+            let excerpt = self.excerpt(&folder, part).await?;
+            for package in part.choose(&excerpt, version).ok_or_else(not_offered)? {
+                packages.push((package.clone(), file_in(&folder, &package.file)?));
+            }
+        }
+        tracing::info!(%kind, version = packages[0].0.version, "downloading a toolchain");
+        self.install(kind, product, &packages).await
     }
 
-    /// `packages` begins with that of the program.
-    async fn install(&self, kind: Kind, product: Product, folder: &Url, packages: &[&Package]) -> Result<Toolchain, DownloadError> {
-        let (toolchains, program) = (ToolchainCache::new(&self.cache), packages[0]);
-        let later = toolchains.folder_of(kind, &program.version).ok_or_else(|| io::Error::other("the version is too long"))?.join(FILES);
+    /// `packages` begins with that of the program. Each comes with its address.
+    async fn install(&self, kind: Kind, product: Product, packages: &[(Package, Url)]) -> Result<Toolchain, DownloadError> {
+        let (toolchains, (program, address)) = (ToolchainCache::new(&self.cache), &packages[0]);
+        let stored_as = format!("{}{}", program.version, product.mark());
+        let later = toolchains.folder_of(kind, &stored_as).ok_or_else(|| io::Error::other("the version is too long"))?.join(FILES);
         let staging = toolchains.stage()?;
         let mut tools = Vec::new();
-        for package in packages {
-            let url = file_in(folder, &package.file)?;
-            let digest = digest_of(package, &url)?;
-            let download = self.http.download(&url, Some(digest), PACKAGE_BYTES_MAX, &self.cache).await?;
+        for (package, url) in packages {
+            let digest = digest_of(package, url)?;
+            let download = self.http.download(url, Some(digest), PACKAGE_BYTES_MAX, &self.cache).await?;
             let (name, place) = (package.file.clone(), Place { now: staging.folder(), later: later.clone() });
             blocking(move || package::unpack(&download.path, &name, product, &place).and_then(|()| fs::remove_file(&download.path)))
                 .await?;
@@ -121,9 +142,9 @@ impl Downloads {
         // A mirror's address may be private, so the record names the package instead.
         let Package { name, version, build, .. } = program;
         let uri = format!("pkg:conda/{name}@{version}?build={build}&channel={}", channel::NAME);
-        let (digest, version) = (digest_of(program, folder)?, version.clone());
+        let digest = digest_of(program, address)?;
         let provenance = Provenance { how: How::Unpacked, uri, digest, built_with: tools.split_off(1), replaced: Vec::new() };
-        Ok(blocking(move || reset_modes(&staging.folder()).and_then(|()| toolchains.keep(staging, kind, &version, provenance))).await?)
+        Ok(blocking(move || reset_modes(&staging.folder()).and_then(|()| toolchains.keep(staging, kind, &stored_as, provenance))).await?)
     }
 
     /// The builds of a program and of its libraries.

@@ -2,8 +2,9 @@
 //!
 //! No code of the repository runs in these builds, and Go finds an entry only by the digest of all its inputs.
 
-use super::rebuild::{Compiled, Request, compile};
+use super::rebuild::{Request, compile};
 use crate::build_dir::{BuildDir, BuildError};
+use crate::compiled::Compiled;
 use crate::ecosystem::Context;
 use crate::executor::stages::{StageCache, StageKey};
 

@@ -16,6 +16,7 @@ use super::flags;
 use super::plan::{Basis, Checkout, HEADER_CALL, Plan, plan};
 use super::recipes::Recipes;
 use crate::build_dir::{BuildDir, BuildError, Failure, OUT, TOOLS, Task};
+use crate::compiled::{Compiled, Program};
 use crate::ecosystem::{Context, Described, assist};
 use crate::executor::proxies::go::{self as proxy, PORT};
 use crate::executor::toolchains::go::Go;
@@ -46,30 +47,6 @@ pub struct Request<'a> {
     pub version: &'a str,
     /// The published programs.
     pub programs: &'a [(&'a PackageFile, BuildInfo)],
-}
-
-/// The programs as the node compiled them.
-#[derive(Debug, Default)]
-pub struct Compiled {
-    /// The programs, in the order of the request.
-    pub programs: Vec<Program>,
-    /// Tools, settings and assists.
-    pub described: Described,
-    /// The fetched modules.
-    pub inputs: Inputs,
-    /// The linker flags in the repository's build files. Two releases with the same ones are built in the same way.
-    pub recipe: Vec<String>,
-}
-
-/// One compiled program.
-#[derive(Debug)]
-pub struct Program {
-    /// Its path in the published file, below the top folder.
-    pub path: String,
-    /// SHA-256 of its bytes. The cache has them under this digest.
-    pub digest: Digest,
-    /// Whether these are the published bytes.
-    pub is_identical: bool,
 }
 
 /// One program with its compiler.
@@ -115,11 +92,6 @@ pub async fn compile(context: &Context, build_dir: &BuildDir, request: &Request<
 }
 
 impl Compiled {
-    /// Whether all programs have the published bytes.
-    pub fn is_identical(&self) -> bool {
-        self.programs.iter().all(|program| program.is_identical)
-    }
-
     fn add(&mut self, member: &PackageFile, built: Built, site: Site<'_>) {
         let Described { assists, tools, .. } = &mut self.described;
         let target = ["GOOS", "GOARCH"].map(|name| site.plan.target.get(name).map_or("", String::as_str)).join("/");

@@ -3,6 +3,7 @@
 //! The commands are those of the release workflow, or else the scripts that `npm publish` runs, as far as they make files. Every setting
 //! that the source's manifests do not name becomes an assist.
 
+pub(super) mod addon;
 pub mod attempt;
 pub(super) mod bundling;
 mod checks;

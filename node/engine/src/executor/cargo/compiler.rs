@@ -1,4 +1,4 @@
-//! Provides this machine's Rust to the commands of a recipe, and runs the step `cargo/fetch`.
+//! Provides Rust to the commands of a recipe, and runs the step `cargo/fetch`.
 
 use std::sync::Arc;
 

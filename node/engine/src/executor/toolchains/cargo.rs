@@ -250,10 +250,21 @@ pub(crate) fn failure_of(error: ToolchainError) -> BuildError {
     }
 }
 
-/// Returns the installed toolchain of a version such as `1.85`, else this machine's own. Returns `None` if there is none.
-pub(crate) async fn compiler(stated: &str) -> Option<Cargo> {
+/// Returns a toolchain that can compile, or `None` if there is none.
+///
+/// A version such as `1.85.1` is downloaded, because an installed one may have been patched. Otherwise this is the installed toolchain of
+/// that version, or else the machine's default.
+pub(crate) async fn compiler(context: &Context, stated: &str) -> Result<Option<Cargo>, BuildError> {
+    if let Ok(version) = Version::parse(stated)
+        && let Some(toolchain) = context.downloaded(context.downloads().rust(stated)).await?
+    {
+        let (tools, provenance) = (vec![tool("rustc", stated, Some(toolchain.provenance.digest))], Some(toolchain.provenance.clone()));
+        let (program, path) = (toolchain.program(), vec![toolchain.folder.join("bin")]);
+        return Ok(Some(Cargo { version, program, folders: vec![toolchain.folder], path, tools, provenance }));
+    }
     let all = installed().await;
-    all.iter().find(|one| format!("{}.", one.rustc_version).starts_with(&format!("{stated}."))).or(all.first())?.cargo().ok()
+    let own = all.iter().find(|one| format!("{}.", one.rustc_version).starts_with(&format!("{stated}."))).or(all.first());
+    Ok(own.and_then(|own| own.cargo().ok()))
 }
 
 #[cfg(test)]

@@ -65,7 +65,7 @@ struct PackageRoute<'a, E: PackageEcosystem> {
     git_history: Option<String>,
     /// The weights of its differences.
     weighed: Option<Weighed>,
-    /// The Go programs, if one of them differs.
+    /// The compiled programs, if one of them differs.
     other_programs: Option<OtherPrograms>,
     signals: Option<RiskSignals>,
 }
@@ -195,7 +195,7 @@ impl<'a, E: PackageEcosystem> PackageRoute<'a, E> {
         WaitingMatch::of(self.engine.cache(), self.target.release, self.target.recipe.map(Arc::as_ref), &self.comparison.located.candidates)
     }
 
-    /// Compiles the file's Go programs if it consists of such, and otherwise builds it as its ecosystem does.
+    /// Compiles the file's Go programs or addon if it consists of such, and otherwise builds it as its ecosystem does.
     async fn rebuild(&mut self, fallback: Fallback, record: &mut Record) -> Result<(), RebuildError> {
         if let Some(finding) = self.target.deferral.is_none().then(|| self.waiting_match().read(self.target.release)).flatten() {
             return self.take(finding).await;

@@ -1,5 +1,6 @@
 //! Holds npm releases against their repository and their predecessors: hijacked ones, and honest ones that look alike.
 
+mod addon;
 mod counting;
 mod recipes;
 mod release_tools;

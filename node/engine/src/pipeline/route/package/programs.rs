@@ -1,17 +1,18 @@
-//! Rebuilds a package whose compiled members are all Go programs. SPEC build-types: Go programs.
+//! Rebuilds a package whose compiled members are all Go programs, or one addon of napi-rs. SPEC build-types: Go programs.
 //!
 //! The node infers how such a program was built. So a program that differs is new code only if the predecessor's comes out exactly.
 
 mod packing;
+mod published;
 
 use quorate_inspect::comparison::SourceComparison;
 use quorate_inspect::comparison::account::ControlResult;
 use quorate_inspect::comparison::read_contents;
 use quorate_inspect::registry::PackageRegistry as _;
 use quorate_inspect::source::{Candidate, Material, ResolveError};
-use quorate_proto::PackageType;
 use quorate_proto::account::Effect;
 use quorate_proto::result::{NotAttemptedReason, Outcome, Phase};
+use quorate_proto::{PackageType, Timestamp};
 use quorate_rules::contents::file_kinds::{file_name, is_compiled};
 use quorate_rules::contents::{Field, PackageFile};
 use quorate_rules::judge::Ruling;
@@ -20,16 +21,17 @@ use quorate_rules::judge::source_status::CommitMatch;
 use quorate_rules::origins::{Evidence, FileOrigins};
 
 use super::PackageRoute;
-use crate::build_dir::Failure;
+use crate::build_dir::{BuildDir, BuildError, Failure};
 use crate::ecosystem::PackageEcosystem;
-use crate::ecosystems::go_programs::binary::BuildInfo;
 use crate::ecosystems::go_programs::{Compiled, Request};
+use crate::ecosystems::npm::addon::AddonRequest;
 use crate::finding::Finding;
 use crate::pipeline::fallback::Target;
 use crate::pipeline::record::Record;
 use crate::pipeline::trial::Trial;
 use crate::pipeline::{Engine, RebuildError, Step, now};
-pub(in crate::pipeline::route) use packing::with_go;
+pub(in crate::pipeline::route) use packing::with_programs;
+use published::Published;
 
 /// Maximum number of programs in one file. Each takes about a minute.
 pub(in crate::pipeline::route) const PROGRAMS_MAX: usize = 16;
@@ -63,7 +65,7 @@ impl OtherPrograms {
 }
 
 impl<E: PackageEcosystem> PackageRoute<'_, E> {
-    /// `None` if the file has no Go programs, or if other members keep it from being verified.
+    /// `None` if the file has no such programs, or if other members keep it from being verified.
     pub(super) async fn compile_programs(&self, record: &mut Record) -> Result<Option<Programs>, RebuildError> {
         let Self { engine, target, comparison, origins, .. } = self;
         if comparison.status.commit_match() != Some(CommitMatch::Versioned) || !target.may_compile() {
@@ -81,8 +83,9 @@ impl<E: PackageEcosystem> PackageRoute<'_, E> {
             let deferred = record.unbuilt(target.release, Outcome::NotAttempted { reason });
             return Ok(Some(Programs::Ended(Box::new(Finding { source: Some(candidate.source.clone()), ..deferred }))));
         }
-        target.progress.step(Step::Build, "Go programs");
-        let compiled = engine.compile(&Request { candidate, version: &comparison.published.version, programs: &programs }).await?;
+        target.progress.step(Step::Build, programs.words());
+        let released_at = E::released_at(target.release);
+        let compiled = engine.compile_published(&programs, candidate, &comparison.published.version, released_at).await?;
         record.lap("build");
         let trial = match compiled {
             Err(failure) => Trial::of(candidate).failed(failure),
@@ -112,7 +115,7 @@ impl<E: PackageEcosystem> PackageRoute<'_, E> {
             Some(earlier) if !earlier.is_identical() => Heaviest::Irreproducible,
             Some(earlier) => {
                 programs.control = Some(ControlResult { predecessor: 0, digest: earlier.programs[0].digest, is_exact: true });
-                let published = programs_of(&self.comparison, &self.origins).unwrap_or_default();
+                let published = programs_of(&self.comparison, &self.origins).map_or_default(|published| published.revisions());
                 let is_built_alike =
                     earlier.recipe == programs.compiled.recipe && !names_another_commit(&programs.candidate, &published).await?;
                 if is_built_alike { Heaviest::NewCode } else { Heaviest::Unclear }
@@ -135,8 +138,9 @@ impl<E: PackageEcosystem> PackageRoute<'_, E> {
             self.engine.packed_by_node(self.target.release, candidate, &self.comparison.published, compiled).await?
         } else {
             let paths = programs.paths().join(", ");
-            let summary =
-                format!("Go gives other bytes for {paths}, and no earlier release shows that the node builds it in the right way");
+            let summary = format!(
+                "the compiler gives other bytes for {paths}, and no earlier release shows that the node builds it in the right way"
+            );
             Trial { described: compiled.described.clone(), ..Trial::of(candidate).failed(Failure::found(Phase::Build, summary)) }
         };
         Ok(record.finding_of(self.target.release, trial, &[], now()))
@@ -151,25 +155,51 @@ impl<E: PackageEcosystem> PackageRoute<'_, E> {
         let Some(source) = self.control_source(previous_release, file).await? else { return Ok(None) };
         let contents = read_contents(&source.release.path, &source.release.file, &previous_release.version, E::Reader::PACKAGING).await?;
         let alike = contents.members.iter().filter(|member| file_name(&member.path) == file_name(path));
-        let Some(program) = alike.filter_map(as_program).max_by_key(|(member, _)| member.path == path) else { return Ok(None) };
+        let programs = alike.filter_map(|member| Some((member.path == path, Published::of(&[member])?)));
+        let Some((_, program)) = programs.max_by_key(|(has_same_path, _)| *has_same_path) else { return Ok(None) };
         let Some(candidate) = source.located.candidates.first() else { return Ok(None) };
-        Ok(self.engine.compile(&Request { candidate, version: &previous_release.version, programs: &[program] }).await?.ok())
+        Ok(self.engine.compile_published(&program, candidate, &previous_release.version, E::released_at(&source.release)).await?.ok())
     }
 }
 
 impl Engine {
-    /// The inner error is about the release.
+    /// Compiles Go programs. The inner error is about the release.
     pub(in crate::pipeline::route) async fn compile(&self, request: &Request<'_>) -> Result<Result<Compiled, Failure>, RebuildError> {
         let build_dir = self.build_dir()?;
-        match request.candidate.lay_out(&build_dir.source()).await {
-            Err(error) if error.is_temporary() => return Err(error.into()),
-            Err(error) => return Ok(Err(Failure::found(Phase::Plan, crate::proxy::describe(&error)))),
-            Ok(_) => {}
+        compiled_in(&build_dir, request.candidate, Box::pin(self.go_caches.compile(&self.context, &build_dir, request))).await
+    }
+
+    async fn compile_published(
+        &self,
+        published: &Published<'_>,
+        candidate: &Candidate,
+        version: &str,
+        released_at: Option<Timestamp>,
+    ) -> Result<Result<Compiled, Failure>, RebuildError> {
+        match published {
+            Published::Go(programs) => self.compile(&Request { candidate, version, programs }).await,
+            Published::Addon(member, info) => {
+                let (build_dir, request) = (self.build_dir()?, AddonRequest { candidate, released_at, member, info });
+                compiled_in(&build_dir, candidate, Box::pin(self.npm.compile_addon(&build_dir, &request))).await
+            }
         }
-        match Box::pin(self.go_caches.compile(&self.context, &build_dir, request)).await {
-            Ok(compiled) => Ok(Ok(compiled)),
-            Err(error) => RebuildError::unless_failure(error).map(Err),
-        }
+    }
+}
+
+/// Writes the commit into the build directory, and then runs the `compilation`.
+async fn compiled_in(
+    build_dir: &BuildDir,
+    candidate: &Candidate,
+    compilation: impl Future<Output = Result<Compiled, BuildError>>,
+) -> Result<Result<Compiled, Failure>, RebuildError> {
+    match candidate.lay_out(&build_dir.source()).await {
+        Err(error) if error.is_temporary() => return Err(error.into()),
+        Err(error) => return Ok(Err(Failure::found(Phase::Plan, crate::proxy::describe(&error)))),
+        Ok(_) => {}
+    }
+    match compilation.await {
+        Ok(compiled) => Ok(Ok(compiled)),
+        Err(error) => RebuildError::unless_failure(error).map(Err),
     }
 }
 
@@ -181,15 +211,11 @@ impl<E: PackageEcosystem> Target<'_, E> {
     }
 }
 
-/// The machine code that the commit lacks, if there is some and all of it is Go programs.
-fn programs_of<'a>(comparison: &'a SourceComparison, origins: &FileOrigins) -> Option<Vec<(&'a PackageFile, BuildInfo)>> {
+/// The machine code that the commit lacks, if there is some and the node can compile all of it.
+fn programs_of<'a>(comparison: &'a SourceComparison, origins: &FileOrigins) -> Option<Published<'a>> {
     let unproven = origins.unproven.iter().map(|place| &comparison.published.members[*place]);
-    let programs: Vec<_> = unproven.filter(|member| is_compiled(&member.path, member.content())).map(as_program).collect::<Option<_>>()?;
-    (1..=PROGRAMS_MAX).contains(&programs.len()).then_some(programs)
-}
-
-fn as_program(member: &PackageFile) -> Option<(&PackageFile, BuildInfo)> {
-    Some((member, BuildInfo::of(member.content())?))
+    let members: Vec<_> = unproven.filter(|member| is_compiled(&member.path, member.content())).collect();
+    (1..=PROGRAMS_MAX).contains(&members.len()).then(|| Published::of(&members))?
 }
 
 /// Whether the commit alone explains all members but the compiled ones. Release tools may add entry points that name these members,
@@ -213,9 +239,9 @@ fn are_others_explained(comparison: &SourceComparison, origins: &FileOrigins) ->
 }
 
 /// Whether a program says that it comes from another commit of the repository. Some projects compile before they commit the version.
-async fn names_another_commit(candidate: &Candidate, programs: &[(&PackageFile, BuildInfo)]) -> Result<bool, ResolveError> {
+async fn names_another_commit(candidate: &Candidate, revisions: &[String]) -> Result<bool, ResolveError> {
     let Material::Commit { repository, commit, .. } = &candidate.material else { return Ok(false) };
-    let named = programs.iter().map(|(_, info)| info.setting("vcs.revision"));
+    let named = revisions.iter().map(String::as_str);
     let others: Vec<_> =
         named.filter(|name| name.len() == commit.len() && name != commit && name.bytes().all(|c| c.is_ascii_hexdigit())).collect();
     Ok(!others.is_empty() && repository.sizes(&others).await?.iter().any(Option::is_some))

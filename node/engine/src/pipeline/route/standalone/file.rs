@@ -23,7 +23,7 @@ use crate::ecosystems::go_programs::{Compiled, Request};
 use crate::ecosystems::release_file::{FileComparison, ReleaseFile, pack};
 use crate::finding::Finding;
 use crate::pipeline::record::Record;
-use crate::pipeline::route::package::programs::{PROGRAMS_MAX, with_go};
+use crate::pipeline::route::package::programs::{PROGRAMS_MAX, with_programs};
 use crate::pipeline::trial::Trial;
 use crate::pipeline::{Engine, Job, RebuildError, Step, now, subject_digests};
 
@@ -108,7 +108,7 @@ impl StandaloneRoute<'_> {
         let trial = match compiled {
             Ok(compiled) => {
                 self.add_programs(&file, &compiled, &mut comparison)?;
-                self.packed(&file, &source, comparison.contents, with_go(trial, &compiled)).await?
+                self.packed(&file, &source, comparison.contents, with_programs(trial, &compiled)).await?
             }
             Err(failure) => trial.failed(failure),
         };

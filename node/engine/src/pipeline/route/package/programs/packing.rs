@@ -1,4 +1,4 @@
-//! Makes the whole file once its Go programs are compiled, and compares it with the published one.
+//! Makes the whole file once its programs are compiled, and compares it with the published one.
 
 use std::fs::{self, File};
 use std::io;
@@ -49,7 +49,7 @@ impl Engine {
                 break;
             }
         }
-        Ok(best.map(|trial| with_go(trial, compiled)))
+        Ok(best.map(|trial| with_programs(trial, compiled)))
     }
 
     /// Packs the compiled programs with the other published members. The caller must have accounted for those, or accuse the file.
@@ -70,7 +70,7 @@ impl Engine {
             };
             contents.insert(member.packed.name.clone(), content);
         }
-        let mut trial = with_go(Trial::of(candidate), compiled);
+        let mut trial = with_programs(Trial::of(candidate), compiled);
         let reason = "the repository does not pack this file, so the node packed the programs with the members that the commit explains";
         trial.assists.push(assist("packed-by-node", release.file.as_str(), reason));
         let path = release.path.clone();
@@ -80,7 +80,7 @@ impl Engine {
 }
 
 /// Adds the tools, modules and settings of the programs.
-pub(in crate::pipeline::route) fn with_go(mut trial: Trial, Compiled { described, inputs, .. }: &Compiled) -> Trial {
+pub(in crate::pipeline::route) fn with_programs(mut trial: Trial, Compiled { described, inputs, .. }: &Compiled) -> Trial {
     trial.described.tools.extend(described.tools.iter().cloned());
     trial.described.parameters.extend(described.parameters.clone());
     trial.assists.extend(described.assists.iter().cloned());
