@@ -33,7 +33,7 @@ pub(super) enum Product {
     Cargo,
     /// cargo and rustc.
     Rust,
-    /// The standard library that rustc needs to compile for x86-64 Linux. Its package is for every platform.
+    /// The standard library that rustc needs to compile for this machine. The channel lists it among the packages for every platform.
     RustLibrary,
     Go,
     Java,
@@ -52,6 +52,7 @@ impl Product {
     pub(super) fn package(self) -> &'static str {
         match self {
             Self::Cargo | Self::Rust => "rust",
+            Self::RustLibrary if cfg!(target_arch = "aarch64") => "rust-std-aarch64-unknown-linux-gnu",
             Self::RustLibrary => "rust-std-x86_64-unknown-linux-gnu",
             Self::Go => "go",
             Self::Java => "openjdk",

@@ -62,6 +62,8 @@ impl Npm {
         described.parameters =
             object(json!({ "nodeAddon": { "member": member.path, "sha256": digest.to_hex(), "recipe": execution.recipe } }));
         let program = Program { path: member.path.clone(), digest, is_identical: digest == member.packed.digest };
-        Ok(Compiled { programs: vec![program], described, inputs, recipe: project.settings })
+        // Without a lock file the publisher may have had other crates, so no other commit counts as built in the same way.
+        let unlocked = candidate.source.commit.clone().filter(|_| !project.has_cargo_lock);
+        Ok(Compiled { programs: vec![program], described, inputs, recipe: project.settings.into_iter().chain(unlocked).collect() })
     }
 }

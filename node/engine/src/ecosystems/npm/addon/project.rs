@@ -26,5 +26,6 @@ pub(super) fn find(tree: &Path, name: &str) -> Result<AddonProject, Failure> {
     // A bot may update the actions of a workflow for every release, and that seldom changes an addon.
     let workflows = workflow::texts(tree).filter(|text| text.contains("--use-napi-cross"));
     let lines = workflows.flat_map(|text| text.lines().filter(|line| !line.contains("uses:")).map(str::to_owned).collect::<Vec<_>>());
-    Ok(AddonProject { settings: lines.collect(), folder, project })
+    let has_cargo_lock = folder.ancestors().any(|above| matches!(tree::open(tree, &above.join("Cargo.lock")), Ok(Some(_))));
+    Ok(AddonProject { settings: lines.collect(), has_cargo_lock, folder, project })
 }

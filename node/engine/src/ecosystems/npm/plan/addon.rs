@@ -36,6 +36,7 @@ pub(in crate::ecosystems::npm) struct AddonProject {
     /// The directory of its `package.json`.
     pub(in crate::ecosystems::npm) folder: PathBuf,
     pub(in crate::ecosystems::npm) project: Project,
+    pub(in crate::ecosystems::npm) has_cargo_lock: bool,
     /// The lines of the workflows that build the addon. They may set options that the recipe lacks.
     pub(in crate::ecosystems::npm) settings: Vec<String>,
 }

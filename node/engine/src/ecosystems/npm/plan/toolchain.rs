@@ -75,7 +75,9 @@ pub(super) fn choose(evidence: Evidence<'_>, attempt: Attempt, needs: &Needs<'_>
     }
     let of_workflow = commands.workflow.iter().flat_map(|workflow| &workflow.commands).map(|command| command.run.as_str());
     if scripts::starts_cargo(manifest, &commands.scripts, of_workflow) {
-        toolchain.of_build.insert(ToolName::Rust, stated(Tool::Rust).unwrap_or("stable").to_owned());
+        // Three numbers would ask for a download, which lacks further targets such as WebAssembly.
+        let minor = stated(Tool::Rust).unwrap_or("stable").split('.').take(2).collect::<Vec<_>>().join(".");
+        toolchain.of_build.insert(ToolName::Rust, minor);
         toolchain.downloads.push(Install::Cargo { directories: [Path::new(""), &source.folder].map(Directory::of).into() });
     }
     Ok(toolchain)

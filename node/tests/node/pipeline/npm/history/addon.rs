@@ -9,6 +9,7 @@ use super::*;
 
 const ADDON: &str = "demo.linux-x64-gnu.node";
 const CRATE: &str = "[package]\nname = 'demo'\nversion = '0.0.0'\nedition = '2021'\n[lib]\ncrate-type = ['cdylib']\n";
+const LOCK: (&str, &str) = ("Cargo.lock", "version = 4\n\n[[package]]\nname = \"demo\"\nversion = \"0.0.0\"\n");
 
 #[tokio::test]
 #[ignore = "foreign: the npm registry"]
@@ -25,7 +26,11 @@ async fn an_addon_is_compiled_and_other_machine_code_is_flagged() {
     let fields = json!({ "main": ADDON, "files": [ADDON], "napi": { "binaryName": "demo" }, "scripts": scripts });
     for (version, days, added) in [("1.0.0", 90, 0), ("1.1.0", 60, 0), ("1.2.0", 1, 1)] {
         let code = |number: i64| format!("#[no_mangle]\npub extern \"C\" fn days() -> i64 {{ {number} }}\n");
-        package.tag(version, &[("package.json", &manifest(version, &fields)), ("Cargo.toml", CRATE), ("src/lib.rs", &code(days))], days);
+        package.tag(
+            version,
+            &[("package.json", &manifest(version, &fields)), ("Cargo.toml", CRATE), LOCK, ("src/lib.rs", &code(days))],
+            days,
+        );
         run(&format!("rm -rf demo && git clone -q {} demo", package.repository.display()));
         std::fs::write(home.path().join("demo/src/lib.rs"), code(days + added)).unwrap();
         run("cd demo && npm run build -- --target x86_64-unknown-linux-gnu --use-napi-cross && strip *.node && npm pack");
