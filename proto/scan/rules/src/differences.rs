@@ -247,7 +247,9 @@ impl<'a> Differences<'a> {
         } else {
             DifferenceWeight::New
         };
-        let weight = match (self.control.map(|control| control.noise(member)), surplus) {
+        // A control build that did not produce the file shows nothing about its content.
+        let control = self.control.filter(|control| !control.lacks(member));
+        let weight = match (control.map(|control| control.noise(member)), surplus) {
             (_, None) if is_of_source => DifferenceWeight::New,
             _ if is_of_source && foreign > 0 => DifferenceWeight::New,
             (Some(Some(_)), _) if is_old && self.takes_a_change_back(member, other) => DifferenceWeight::Unclear,

@@ -27,6 +27,8 @@ pub struct ControlBuild<'a> {
     by_extension: HashMap<&'a str, (usize, Noise)>,
     /// The top-level directory and the extension of each file that the rebuild did not produce.
     unmade: HashSet<(&'a str, &'a str)>,
+    /// The `key` of each such file.
+    unmade_keys: HashSet<&'a str>,
     /// The published manifest fields that the rebuild did not write.
     terms: Vec<Field>,
     pub(crate) anomalies: &'a BTreeSet<AnomalyKind>,
@@ -46,9 +48,11 @@ impl<'a> ControlBuild<'a> {
         let made = Counterparts::of(rebuilt, published);
         let names: HashSet<_> = published.members.iter().flat_map(|member| words(&member.path)).collect();
         let (mut by_member, mut by_extension, mut unmade) = (HashMap::new(), HashMap::<_, (usize, Noise)>::new(), HashSet::new());
+        let mut unmade_keys = HashSet::new();
         for member in published.members.iter().filter(|member| matches!(member.role, Role::Plain | Role::Hook(_))) {
             let Some(other) = made.find(member) else {
                 unmade.insert((member.top(), extension(&member.key)));
+                unmade_keys.insert(&*member.key);
                 continue;
             };
             if other.packed.digest != member.packed.digest {
@@ -63,7 +67,7 @@ impl<'a> ControlBuild<'a> {
             }
         }
         let terms = surplus_terms(control, packaging).into_iter().map(|(_, term)| term).collect();
-        Self { published: Counterparts::of(published, release), rebuilt, by_member, by_extension, unmade, terms, anomalies }
+        Self { published: Counterparts::of(published, release), rebuilt, by_member, by_extension, unmade, unmade_keys, terms, anomalies }
     }
 
     /// Returns how files like `member` differed between the previous release and its rebuild, or `None` if they did not differ.
@@ -78,6 +82,11 @@ impl<'a> ControlBuild<'a> {
     pub(crate) fn made_otherwise(&self, member: &PackageFile) -> bool {
         let is_other = |made: &PackageFile| made.packed.digest != member.packed.digest && made.unstamped != member.unstamped;
         self.rebuilt.members.iter().any(|made| made.key == member.key && is_other(made))
+    }
+
+    /// Returns whether the previous release had this file, and its rebuild did not produce it.
+    pub(crate) fn lacks(&self, member: &'a PackageFile) -> bool {
+        self.published.find(member).is_some_and(|earlier| self.unmade_keys.contains(&*earlier.key))
     }
 
     /// Returns whether the previous release's rebuild also lacked a published file with the top-level directory and extension of `member`.

@@ -88,6 +88,8 @@ fn only_what_is_new_accuses() {
         (typed, ["new()|a.ts=new", "new()"], Unmade),
         (typed, ["new()|a.ts=new|b.ts=new", "new()"], Unmade),
         (typed, ["new()|a.ts=new|b.js=steal()", "new()"], New),
+        (["old()|a.mo=a\0a", "old()"], ["new()|a.mo=a\0b", "new()|a.mo=a\0c"], Unclear),
+        (["old()|b.js=old()", "old()"], ["pay(2)|b.js=new()", "pay(1)|b.js=new()"], New),
     ] {
         assert_eq!(weighed(control, release, None)[0], expected, "{release:?} after {control:?}");
     }
