@@ -2,11 +2,13 @@
 
 use std::cell::OnceCell;
 use std::fs::File;
+use std::io::Read as _;
 use std::path::{Path, PathBuf};
 
 use flate2::read::MultiGzDecoder;
 use quorate_inspect::checkout::tree;
 use quorate_inspect::registry::npm::release::read_members;
+use quorate_inspect::tarball;
 use quorate_rules::contents::file_kinds::extension;
 
 /// The maximum number of published files of one kind that are looked for, and of the directories below which they may lie.
@@ -36,6 +38,22 @@ impl<'a> Published<'a> {
         let names = self.names.get_or_init(|| names_in(self.file).unwrap_or_default());
         let of_kind = names.iter().filter(|name| extensions.contains(&extension(name))).take(NAMES_MAX);
         of_kind.map(Path::new).filter(|name| self.in_source(name).is_none())
+    }
+
+    /// Returns the first `limit` bytes of a member. A member that cannot be read is empty.
+    pub(super) fn content(&self, name: &Path, limit: u64) -> Vec<u8> {
+        let mut content = Vec::new();
+        if let Some(mut wheel) = File::open(self.file).ok().and_then(|file| zip::ZipArchive::new(file).ok()) {
+            let _ = wheel.by_name(&name.to_string_lossy()).map(|member| member.take(limit).read_to_end(&mut content));
+        } else {
+            let _ = tarball::walk(self.file, "published.tar.gz", |entry| {
+                if content.is_empty() && entry.path().is_ok_and(|path| path.iter().skip(1).eq(name)) {
+                    let _ = entry.take(limit).read_to_end(&mut content);
+                }
+                Ok(())
+            });
+        }
+        content
     }
 
     /// Returns the path in the tree of the file that the archive would have under this name.

@@ -23,7 +23,7 @@ const DEPTH_MAX: usize = 10;
 pub(super) struct Translations {
     /// The directories that have a subdirectory for each language.
     folders: BTreeSet<PathBuf>,
-    /// Whether the project uses Babel, whose output differs from that of GNU gettext.
+    /// Whether Babel seems to have compiled them. Its output differs from that of GNU gettext.
     is_for_babel: bool,
 }
 
@@ -38,8 +38,10 @@ impl Translations {
         let text = |path: &Path| {
             String::from_utf8_lossy(&tree::read(tree, path, FILE_BYTES_MAX).ok().flatten().unwrap_or_default()).to_lowercase()
         };
-        let sources: Vec<_> = published.generated(&["mo"]).filter_map(|name| published.in_source(&name.with_extension("po"))).collect();
-        let is_for_babel = text(sources.first()?).contains("generated-by: babel");
+        let with_source = |name| Some((name, published.in_source(&Path::with_extension(name, "po"))?));
+        let (compiled, sources): (Vec<&Path>, Vec<_>) = published.generated(&["mo"]).filter_map(with_source).unzip();
+        // Bytes 20 to 23 have the size of a hash table, which only GNU gettext writes.
+        let is_for_babel = published.content(compiled.first()?, 24).ends_with(&[0; 4]);
         if BUILD_CODE.iter().map(|name| text(&folder.join(name))).any(|code| COMPILERS.iter().any(|word| code.contains(word))) {
             return None;
         }
@@ -60,5 +62,35 @@ impl Translations {
         let run = format!("set +e\nfor po in {patterns}; do\n  [ -e \"${{po%.po}}.mo\" ] || {compile} -o \"${{po%.po}}.mo\"\ndone");
         plan.recipe.build.push(Command { run, optional: true, ..Command::default() });
         plan.assists.push(assist("translations", tool, "the published file has compiled translations, and the source only their texts"));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![expect(clippy::unwrap_used, reason = "tests")]
+    use std::fs::{self, File};
+
+    use flate2::Compression;
+    use flate2::write::GzEncoder;
+
+    use super::*;
+
+    #[test]
+    fn a_file_without_a_hash_table_is_compiled_with_babel() {
+        let tree = tempfile::tempdir().unwrap();
+        fs::create_dir_all(tree.path().join("de/LC_MESSAGES")).unwrap();
+        fs::write(tree.path().join("de/LC_MESSAGES/a.po"), "").unwrap();
+        for (table_size, expected) in [(0, true), (5, false)] {
+            let (path, mut content) = (tree.path().join("demo-1.tar.gz"), [0; 40]);
+            content[20] = table_size;
+            let mut archive = tar::Builder::new(GzEncoder::new(File::create(&path).unwrap(), Compression::fast()));
+            let mut header = tar::Header::new_ustar();
+            header.set_size(content.len() as u64);
+            header.set_mode(0o644);
+            archive.append_data(&mut header, "demo-1/de/LC_MESSAGES/a.mo", &content[..]).unwrap();
+            archive.into_inner().unwrap().finish().unwrap();
+            let published = Published::new(tree.path(), Path::new(""), &path);
+            assert_eq!(Translations::find(tree.path(), Path::new(""), &published).unwrap().is_for_babel, expected);
+        }
     }
 }
