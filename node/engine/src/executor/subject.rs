@@ -74,8 +74,8 @@ pub(crate) enum UploadValue {
         placeholder: String,
         names: Vec<String>,
     },
-    /// The manifest ends with a newline, which `npm version` adds if a release tool runs it on a generated manifest.
-    FinalNewline,
+    /// The number of newlines that end the manifest. Release tools add or remove one when they write the version.
+    FinalNewlines(usize),
     /// The variables that tell a Python build its version and its branch.
     VersionVariables(Variables),
     /// The commit that the package names.
@@ -215,7 +215,7 @@ impl UploadValue {
     /// Returns the name under which a recipe allows the value.
     pub(crate) fn kind(&self) -> FromUpload {
         match self {
-            Self::Version(_) | Self::StampedFiles { .. } | Self::FinalNewline | Self::VersionVariables(_) => FromUpload::Version,
+            Self::Version(_) | Self::StampedFiles { .. } | Self::FinalNewlines(_) | Self::VersionVariables(_) => FromUpload::Version,
             Self::Commit { .. } => FromUpload::Commit,
             Self::Time(_) => FromUpload::Time,
             Self::FileList(_) => FromUpload::FileList,

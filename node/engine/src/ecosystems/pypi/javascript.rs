@@ -25,6 +25,8 @@ pub(super) struct JavaScript {
     bun: Option<String>,
     /// Whether the build backend starts its scripts.
     is_built_by_backend: bool,
+    /// The version of Node.js that the backend sphinx-theme-builder demands.
+    theme_node: Option<String>,
 }
 
 /// The Python package for which a Node.js project is looked for.
@@ -47,13 +49,15 @@ impl JavaScript {
         package.published.generated(&WEB_EXTENSIONS).next()?;
         let project = node_project::project_in(tree, &folder, manifest).ok()?;
         let hook = read(package.folder.join(HOOK_FILE)).unwrap_or_default();
-        let is_built_by_backend = names_program(package.manifests) || names_program(&String::from_utf8_lossy(&hook));
-        Some(Self { folder, bun: bun::version(tree, &project), project, is_built_by_backend })
+        let theme_node = read(package.folder.join("pyproject.toml")).and_then(|text| theme_node(&text));
+        let is_built_by_backend =
+            theme_node.is_some() || names_program(package.manifests) || names_program(&String::from_utf8_lossy(&hook));
+        Some(Self { folder, bun: bun::version(tree, &project), project, is_built_by_backend, theme_node })
     }
 
     /// Adds the tools of `date` and the installation. It also adds the script `build`, unless the backend or a command starts the project.
     pub(super) fn apply(&self, plan: &mut Plan, date: Option<i64>, toolchains: ToolchainUse) {
-        let Self { folder, project, bun, is_built_by_backend } = self;
+        let Self { folder, project, bun, is_built_by_backend, theme_node } = self;
         let of_npm = installer::versions_for_npm(project);
         let (manager, install) = match toolchains {
             ToolchainUse::Exact => installer::of_project(project, bun.as_deref(), date, of_npm),
@@ -70,9 +74,29 @@ impl JavaScript {
         }
         recipe.tools.extend(era::of_day(date).versions().into_iter().chain(manager));
         recipe.install.push(install);
+        if let Some(version) = theme_node {
+            recipe.tools.insert(ToolName::Node, version.clone());
+            // Otherwise that backend downloads Node.js itself.
+            recipe.env.insert("STB_USE_SYSTEM_NODE".to_owned(), "true".to_owned());
+        }
     }
+}
+
+fn theme_node(pyproject: &[u8]) -> Option<String> {
+    let settings: toml::Table = toml::from_slice(pyproject).ok()?;
+    let version = settings.get("tool")?.get("sphinx-theme-builder")?.get("node-version")?.as_str()?;
+    semver::Version::parse(version).ok().map(|version| version.to_string())
 }
 
 fn names_program(text: &str) -> bool {
     text.split(|letter: char| !letter.is_ascii_alphanumeric()).any(|word| PROGRAMS.contains(&word))
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn a_theme_gets_the_exact_version_of_node_that_it_names() {
+        let named = |version: &str| super::theme_node(format!("[tool.sphinx-theme-builder]\nnode-version = '{version}'").as_bytes());
+        assert_eq!((named("18.20.5").as_deref(), named("$(run)")), (Some("18.20.5"), None));
+    }
 }

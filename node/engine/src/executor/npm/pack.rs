@@ -30,7 +30,8 @@ const PACKINGS_MAX: usize = 8;
 const CLEAN: &str = r#"PATH="$1/node_modules/.bin:$PATH" clean-publish --without-publish && mv -T "$(ls -dt tmp*/ | head -n 1)" "$2""#;
 /// Arguments: a script for `sed`, and the files that it changes if the build has made them.
 const STAMP: &str = r#"script=$1; shift; for file; do [ ! -f "./$file" ] || sed -i -e "$script" "./$file" || exit; done"#;
-const END_MANIFEST: &str = r#"[ -z "$(tail -c 1 package.json)" ] || echo >>package.json"#;
+/// Makes the manifest end with the argument, in place of its own newlines.
+const END_MANIFEST: &str = r#"[ ! -f package.json ] || { text=$(cat package.json) && printf %s%s "$text" "$1" >package.json; }"#;
 const WITHOUT_MODES: &str = "find . -name node_modules -prune -o -type f -perm /111 -exec chmod a-x {} +";
 /// Packs the head of the source tree. `gzip -n` writes neither a name nor a time.
 const GIT_ARCHIVE: &str = r#"GIT_CONFIG_NOSYSTEM=1 GIT_CONFIG_GLOBAL=/dev/null GIT_ATTR_NOSYSTEM=1 \
@@ -163,8 +164,8 @@ async fn write_version(session: &mut Session<'_>, folder: &str) -> Result<(), Bu
         let stamp = ["sh", "-c", STAMP, "sh", &script].into_iter().chain(names.iter().map(String::as_str));
         session.run(session.offline_in(folder, stamp)).await?;
     }
-    if from_upload!(subject, UploadValue::FinalNewline => ()).is_some() {
-        session.run(session.offline_in(folder, ["sh", "-c", END_MANIFEST])).await?;
+    if let Some(ending) = from_upload!(subject, UploadValue::FinalNewlines(count) => "\n".repeat(*count)) {
+        session.run(session.offline_in(folder, ["sh", "-c", END_MANIFEST, "sh", &ending])).await?;
     }
     Ok(())
 }

@@ -28,7 +28,8 @@ pub(super) fn values(facts: &Facts, source: &Source, build: &Build<'_>) -> Vec<T
         let version = facts.version.to_string();
         let said = assist("version", &version, "the release process sets the version in the source's manifest");
         values.push(UploadValue::Version(version).with([said]));
-        values.extend((build.is_built && archive.manifest_text.ends_with(b"\n")).then(|| UploadValue::FinalNewline.with([])));
+        let newlines = archive.manifest_text.iter().rev().take(2).take_while(|byte| **byte == b'\n').count();
+        values.extend(build.is_built.then(|| UploadValue::FinalNewlines(newlines).with([])));
     }
     if let Some(placeholder) = stamped::placeholder(project).filter(|_| !source.stamps.versioned.is_empty()) {
         values.push(UploadValue::StampedFiles { placeholder: placeholder.to_owned(), names: source.stamps.versioned.clone() }.with([]));

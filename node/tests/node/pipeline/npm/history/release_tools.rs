@@ -55,6 +55,15 @@ async fn the_version_replaces_its_placeholder_in_built_files_that_were_published
 }
 
 #[tokio::test]
+async fn a_manifest_loses_its_final_newline_if_it_was_published_without_one() {
+    let fields = json!({ "files": ["dist"], "scripts": { "build": "sh make.sh" } });
+    let mut package = package(Some("0.0.0-development"), fields.clone(), &[], |_| String::new());
+    let published = [("package.json", &*manifest("1.2.0", &fields).trim_end().to_owned()), ("dist/out.js", "exports.days = 30;\n")];
+    package.release.listed[2] = Listed::new("demo", "1.2.0", ago(30).leak(), tarball(&published));
+    assert_eq!(package.answers(["1.2.0"]).await, ["reproduced"]);
+}
+
+#[tokio::test]
 async fn the_script_of_npm_version_writes_a_source_that_the_build_needs() {
     let write = "require('fs').writeFileSync('src/version.js', `exports.version = '${require('./package.json').version}';\\n`);\n";
     let fields = json!({ "scripts": { "version": "node write.js", "build": "cat src/version.js && sh make.sh" } });
