@@ -50,7 +50,9 @@ pub(super) fn next_jdk(library: &Library, stated: Option<u16>, tried: &[(u16, &O
     let mut likely = stated.into_iter().chain(gradle::toolchains(&library.scripts)).chain(JDKS);
     let lowest = library.source_sets.iter().map(|set| set.target).fold(library.target.max(8), u16::max);
     let is_new = |jdk: &u16| *jdk >= lowest && tried.iter().all(|(other, _)| other != jdk);
-    likely.find(is_new).filter(|_| tried.last().is_none_or(may_help) && tried.len() < JDKS.len())
+    // If one JDK compiles the sources, another one's failure says nothing about the rest.
+    let deciding = tried.iter().rfind(|(_, outcome)| outcome.rebuilt().is_some()).or(tried.last());
+    likely.find(is_new).filter(|_| deciding.is_none_or(may_help) && tried.len() < JDKS.len())
 }
 
 /// Plans the compilation with a JDK of the major version `jdk`, unless a build definition names another one.
@@ -92,6 +94,10 @@ fn compilation(library: &Library, java: &str, roots: &[PathBuf], target: u16, pr
     let has_release_option = java.split('.').next() != Some("8") && gradle::asks_for_release(&library.scripts);
     let _ = if has_release_option { write!(options, " --release {target}") } else { write!(options, " -source {target} -target {target}") };
     options.extend([(library.has_variables, " -g"), (library.has_parameters, " -parameters")].into_iter().filter(|it| it.0).map(|it| it.1));
+    // javac refuses this option for Java 8, and together with `--release`.
+    for package in gradle::exported_packages(&library.scripts).into_iter().filter(|_| target > 8 && !has_release_option) {
+        let _ = write!(options, " --add-exports={package}=ALL-UNNAMED");
+    }
     let beside = library.source_sets.iter().filter(|set| set.prefix.is_empty()).map(|set| &set.root);
     let others: Vec<_> = library.compile_only_modules.iter().chain(beside).map(|root| quoted(root)).collect();
     if !others.is_empty() {

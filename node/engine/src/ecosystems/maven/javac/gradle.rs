@@ -31,6 +31,14 @@ pub(super) fn asks_for_release(scripts: &Scripts) -> bool {
     ["options.release", "--release", "release.set(", "compiler.release", "<release>"].iter().any(|words| scripts.text.contains(words))
 }
 
+/// Returns the internal packages of the JDK that the scripts open to the compiler, each as `module/package`.
+pub(super) fn exported_packages(scripts: &Scripts) -> BTreeSet<&str> {
+    let is_part = |letter: char| letter.is_ascii_alphanumeric() || "./".contains(letter);
+    let before =
+        scripts.text.match_indices("=ALL-UNNAMED").filter_map(|(end, _)| scripts.text[..end].rsplit(|letter| !is_part(letter)).next());
+    before.filter(|name| name.split_once('/').is_some_and(|(_, package)| package.contains("sun."))).take(ARTIFACTS_MAX).collect()
+}
+
 /// Returns the dependencies that only the compiler gets, as `group:artifact:version`. The published POM lacks them.
 pub(super) fn compile_only(scripts: &Scripts) -> Vec<String> {
     let words = compile_only_words(scripts);

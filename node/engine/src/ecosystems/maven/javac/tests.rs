@@ -1,5 +1,9 @@
 #![expect(clippy::unwrap_used, reason = "tests")]
 
+use quorate_proto::Digest;
+use quorate_proto::comparison::{Difference, DifferenceClass, Executable};
+use quorate_proto::result::{DifferenceList, RebuiltFile};
+
 use super::gradle::Scripts;
 use super::*;
 
@@ -41,4 +45,21 @@ fn another_jdk_is_tried_only_if_it_can_change_the_outcome() {
     assert_eq!(next_jdk(&library, None, &[]), Some(21));
     assert_eq!(next_jdk(&library, Some(8), &[(21, &failed("class file has wrong version 69.0"))]), Some(17));
     assert_eq!(next_jdk(&library, None, &[(21, &failed("package org.example does not exist"))]), None);
+
+    let (member, digest) = ("Demo.class".to_owned(), Some(Digest::of(b"")));
+    let class = Difference { member, class: DifferenceClass::Content, executable: Executable::Data, published: digest, rebuilt: digest };
+    let different = Outcome::Different {
+        rebuilt: RebuiltFile { digest: Digest::of(b""), size_bytes: 0, normal: None },
+        published_normal: None,
+        differences: DifferenceList { count: 1, members: vec![class], report: None },
+    };
+    assert_eq!(next_jdk(&library, None, &[(17, &different), (21, &failed("cannot find symbol"))]), Some(11));
+}
+
+#[test]
+fn the_compiler_sees_the_internal_packages_that_the_scripts_export() {
+    let text = "args += '--add-exports=java.base/sun.security.x509=ALL-UNNAMED'\njvmArgs '--add-opens', 'java.base/java.lang=ALL-UNNAMED'";
+    let library = Library { scripts: scripts(text), ..Library::default() };
+    let exports = |target| compilation(&library, "17", &[], target, "").matches("--add-exports=java.base/sun.security.x509=").count();
+    assert_eq!((exports(11), exports(8), gradle::exported_packages(&library.scripts).len()), (1, 0, 1));
 }
