@@ -14,6 +14,7 @@ mod stamps;
 #[cfg(test)]
 mod tests;
 mod text;
+mod translations;
 
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
@@ -21,7 +22,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use quorate_proto::account::Effect;
 use quorate_proto::comparison::AnomalyKind;
 
-use crate::contents::file_kinds::bundled_folder;
+use crate::contents::file_kinds::{bundled_folder, extension};
 use crate::contents::version_stamp::Stamp;
 use crate::contents::vocabulary::words;
 use crate::contents::{Contents, Field, PackageFile, PackagingRules, Role};
@@ -242,7 +243,8 @@ impl<'a> Differences<'a> {
         let is_old = open.is_none() && foreign == 0 && !self.is_misplaced(member);
         let is_rebased = !is_of_source && text(member).zip(text(other)).is_some_and(|(own, other)| differs_only_in_commit_id(own, other));
         let is_incomplete = self.lacks_a_step || self.may_lack_history(other);
-        let heaviest = if is_rebased || (is_incomplete && surplus.is_some() && foreign == 0) {
+        let is_recompiled = extension(&member.path) == "mo" && translations::has_no_other_message(member.content(), other.content());
+        let heaviest = if is_rebased || is_recompiled || (is_incomplete && surplus.is_some() && foreign == 0) {
             DifferenceWeight::Unclear
         } else {
             DifferenceWeight::New
