@@ -122,7 +122,8 @@ impl NodeTools {
     pub(crate) async fn lay_out(&self, recipe: &Recipe, tools: &Path) -> Result<(), BuildError> {
         let bin = tools.join("bin");
         fs::create_dir_all(&bin)?;
-        symlink(&self.build.node, bin.join("node"))?;
+        // Some tools first look for Debian's name, and would then find the machine's own version.
+        ["node", "nodejs"].iter().try_for_each(|name| symlink(&self.build.node, bin.join(name)))?;
         fs::write(tools.join("manifests.js"), include_str!("../npm/scripts/manifests.js"))?;
         fs::write(tools.join(CLOCK), include_str!("../npm/scripts/clock.js"))?;
         write_program(&tools.join("shell"), SKIPPING_SHELL)?;
