@@ -37,7 +37,7 @@ const ENGINE_LAYERS: &[&[&str]] = &[
     &["changes", "doctor", "environment"],
     &["fetch"],
     &["ecosystem"],
-    &["executor"],
+    &["compiled", "executor"],
     &["node_project"],
     &["ecosystems"],
     &["pipeline"],
