@@ -8,7 +8,7 @@ use super::generated::Published;
 use crate::ecosystem::{ToolchainUse, assist};
 use crate::executor::subject::Plan;
 use crate::node_project::{self, MANIFEST_BYTES_MAX, Project, bun, era, installer};
-use crate::recipe::{Command, Directory, Install, ToolName};
+use crate::recipe::{Command, Directory, Git, Install, ToolName};
 
 /// The programs that start the scripts of a Node.js project.
 pub(super) const PROGRAMS: [&str; 7] = ["npm", "npx", "pnpm", "yarn", "jlpm", "bun", "node"];
@@ -76,8 +76,11 @@ impl JavaScript {
         recipe.install.push(install);
         if let Some(version) = theme_node {
             recipe.tools.insert(ToolName::Node, version.clone());
-            // Otherwise that backend downloads Node.js itself.
-            recipe.env.insert("STB_USE_SYSTEM_NODE".to_owned(), "true".to_owned());
+            // Without this directory, that backend downloads Node.js and removes the installed packages.
+            let run = "mkdir -p .nodeenv && touch node_modules".to_owned();
+            recipe.build.push(Command { run, directory: Directory::of(folder), ..Command::default() });
+            // In a checkout it leaves out untracked files, which a publisher's wheel has because it is built from the source distribution.
+            recipe.source.git = Git::None;
         }
     }
 }
