@@ -87,6 +87,21 @@ fn a_scan_rebuilds_only_what_a_build_could_settle() {
 }
 
 #[test]
+fn a_stored_rebuild_does_not_count_for_other_bytes_of_the_same_version() {
+    let mut world = World::new(Lock::Npm);
+    world.pin(&[]);
+    world.tag("alpha", "1.0.0", "reviewed();\n", 300);
+    for (bundle, is_stored) in [("first();\n", false), ("first();\n", true), ("second();\n", false)] {
+        world.unlist("alpha");
+        world.upload_with("alpha", "1.0.0", "reviewed();\n", &[("dist/index.js".to_owned(), bundle.to_owned())], 300);
+        let mut scan = world.command(quorate());
+        scan.env("PATH", std::env::var_os("PATH").unwrap()).args(["scan", "npm:alpha@1.0.0", "--rebuild=all", "--refresh"]);
+        let (_, screen, notes) = run(scan.args(["--machine-toolchains", "--no-debian"]).args(world.locations()));
+        assert_eq!(notes.contains("results from earlier runs"), is_stored, "{bundle}{screen}{notes}");
+    }
+}
+
+#[test]
 fn the_minimum_age_of_an_audit_blocks_young_packages_and_needs_no_hashes() {
     let (world, _) = World::upgraded(Lock::Uv);
     world.write("plain.txt", "alpha==1.2.0\n");

@@ -114,6 +114,9 @@ impl RebuildRequest<'_> {
             // The source comparison has reported the same error.
             Err(_) => Vec::new(),
         };
+        // If nothing pins the file, a stored result must be about the bytes that this scan has seen, and not only about their version.
+        let seen = release.files.iter().filter(|file| file.evidence.is_some()).map(CheckedFile::digest);
+        let installed = if installed.is_empty() { seen.collect() } else { installed };
         let lacks_bytes = self.known.lacks_bytes(package, &known, self.cache);
         WantedRelease { package: package.clone(), files, installed, given: self.known.given_digests(package), lacks_bytes }
     }
