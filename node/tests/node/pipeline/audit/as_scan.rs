@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use quorate_tests::programs::program;
-use quorate_tests::project::{Lock, World, run};
+use quorate_tests::project::{Lock, Reply, World, run};
 use serde_json::Value;
 
 const NODE: &str = env!("CARGO_BIN_EXE_quorate-node");
@@ -91,13 +91,18 @@ fn a_stored_rebuild_does_not_count_for_other_bytes_of_the_same_version() {
     let mut world = World::new(Lock::Npm);
     world.pin(&[]);
     world.tag("alpha", "1.0.0", "reviewed();\n", 300);
-    for (bundle, is_stored) in [("first();\n", false), ("first();\n", true), ("second();\n", false)] {
+    let table = [("first();\n", true, false), ("first();\n", true, true), ("second();\n", false, false), ("second();\n", true, false)];
+    for (bundle, is_served, is_stored) in table {
         world.unlist("alpha");
         world.upload_with("alpha", "1.0.0", "reviewed();\n", &[("dist/index.js".to_owned(), bundle.to_owned())], 300);
+        if !is_served {
+            world.server.set("npm/alpha/-/alpha-1.0.0.tgz", Reply::Status(503));
+        }
         let mut scan = world.command(quorate());
         scan.env("PATH", std::env::var_os("PATH").unwrap()).args(["scan", "npm:alpha@1.0.0", "--rebuild=all", "--refresh"]);
-        let (_, screen, notes) = run(scan.args(["--machine-toolchains", "--no-debian"]).args(world.locations()));
-        assert_eq!(notes.contains("results from earlier runs"), is_stored, "{bundle}{screen}{notes}");
+        let (code, screen, notes) = run(scan.args(["--machine-toolchains", "--no-debian"]).args(world.locations()));
+        assert_eq!(code, Some(if is_served { 0 } else { 3 }), "{bundle}{screen}{notes}");
+        assert!(!is_served || notes.contains("results from earlier runs") == is_stored, "{bundle}{screen}{notes}");
     }
 }
 

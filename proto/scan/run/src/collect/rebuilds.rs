@@ -148,7 +148,12 @@ pub fn audit_arguments(project: &Project, paths: &[PathBuf]) -> Vec<String> {
 }
 
 /// Replaces the source comparisons of a release with its rebuilds, where those tell at least as much.
-pub(super) fn combine(compared: &mut CheckedRelease, rebuilt: CheckedRelease) {
+pub(super) fn combine(compared: &mut CheckedRelease, mut rebuilt: CheckedRelease) {
+    // After an outage the scan does not know what the registry serves now, so a stored result may be about a file that has been replaced.
+    if compared.failure.as_ref().is_some_and(|failure| !failure.yields_to_rebuild()) {
+        let was_compared = |file: &CheckedFile| compared.files.iter().any(|own| own.digest() == file.digest());
+        rebuilt.files.retain(|file| file.conclusion.disposition == Disposition::Violated || was_compared(file));
+    }
     let is_interrupted = rebuilt.failure.as_ref().is_some_and(|failure| failure.is_outage);
     compared.failure = rebuilt.failure.or(compared.failure.take().filter(|_| rebuilt.files.is_empty()));
     let comparisons = std::mem::take(&mut compared.files);

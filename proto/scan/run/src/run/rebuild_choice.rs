@@ -18,15 +18,13 @@ use crate::collect::package::PackageFacts;
 use crate::collect::publishers::Objection;
 use crate::decide::Decided;
 use crate::select::project::Packages;
-use crate::work::failure::Cause;
+use crate::work::failure::Failure;
 
 /// Returns the packages to rebuild, given the decisions that follow from the source comparisons alone. Tells the user what is left out.
 pub(super) fn after_comparisons(store: &EvidenceStore<'_>, decided: &[Decided<'_>], which: Rebuilds) -> Packages {
     let is_of_change = store.known.project.standards.since().is_some();
     let was_flagged = |file: &CheckedFile| is_flagged(&store.workspace.cache, file.digest());
-    // A rebuild can also take its source from Debian, supports packages that a source comparison does not, and can download Go.
-    let lacks_comparison =
-        |facts: &PackageFacts<'_>| facts.failure.as_ref().is_some_and(|one| !one.is_outage || one.cause == Cause::NoRegistry);
+    let lacks_comparison = |facts: &PackageFacts<'_>| facts.failure.as_ref().is_some_and(Failure::yields_to_rebuild);
     let worthy = packages(decided, |one| {
         could_be_settled(one, is_of_change) || one.facts.files.iter().any(was_flagged) || lacks_comparison(one.facts)
     });

@@ -94,6 +94,13 @@ impl Failure {
         matches!(self.cause, Cause::NoRegistry | Cause::Unlisted | Cause::RegistryOutage | Cause::Unsupported)
     }
 
+    /// Returns whether a rebuild can succeed where a source comparison has failed in this way.
+    ///
+    /// A rebuild can also take its source from Debian, supports packages that a source comparison does not, and can download Go.
+    pub(crate) const fn yields_to_rebuild(&self) -> bool {
+        !self.is_outage || matches!(self.cause, Cause::NoRegistry)
+    }
+
     /// Returns whether the package gets a second try. One that has used up its time limit does not.
     pub const fn is_worth_retrying(&self) -> bool {
         self.is_outage && !matches!(self.cause, Cause::OutOfTime)
