@@ -120,6 +120,9 @@ impl FromStr for Invitation {
 }
 
 impl Token {
+    /// The token with which volunteers join. It is public, and no invitation has it.
+    pub const OF_VOLUNTEERS: Self = Self([0; 16]);
+
     /// Makes a token of random bytes.
     pub const fn from_bytes(bytes: [u8; 16]) -> Self {
         Self(bytes)

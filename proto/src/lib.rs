@@ -9,7 +9,7 @@
 //! - Feeds: the chain ([`feed`]), verification of entries ([`verified`], [`entry`]), when a node reveals a result ([`hold`]), which
 //!   results of others it checks ([`claims`]), and the messages between peers ([`wire`]).
 //! - Rebuilders of other networks: their keys ([`rebuilder`]), and what they have signed ([`outside`]).
-//! - Joining: the [`invitation`] of a coordinator, and the answer to it.
+//! - Joining: the [`invitation`] of a coordinator, and the answer to it. Each member then sends a [`node_report`] regularly.
 //! - Files: the offline [`bundle`], the export [`link`], formats of [`machine_code`], and versions of stored files ([`format`](mod@format)).
 //!
 //! Out of scope: file access, sockets, clocks, randomness. Callers pass times and seeds as arguments.
@@ -41,6 +41,7 @@ pub mod link;
 pub mod machine_code;
 pub mod module_sum;
 pub mod network;
+pub mod node_report;
 pub mod order;
 pub mod outside;
 pub mod package_type;

@@ -2,6 +2,7 @@
 //! which reads npm's own configuration files and variables. A scope can have a registry of its own, as `@scope:registry` in
 //! these files says, or said before `quorate gate setup`. Its packages are never requested from another one.
 
+pub mod change_feed;
 pub mod name;
 pub mod packument;
 pub mod registry;

@@ -1,7 +1,8 @@
 //! Counts what one rebuild downloads: requests, bytes, repositories and roots.
 //!
 //! Many rebuilds share one HTTP client, so the count belongs to the rebuild's task and not to the client. A new task of the
-//! rebuild, such as a proxy, takes over the count with [`current`] and [`within`]. Work outside a rebuild is not counted.
+//! rebuild, such as a proxy, takes over the count with [`current`] and [`within`]. Work outside a rebuild counts only towards
+//! [`process_bytes`].
 
 use std::future::Future;
 use std::sync::Arc;
@@ -12,6 +13,8 @@ use serde::{Deserialize, Serialize};
 tokio::task_local! {
     static CURRENT: Arc<Traffic>;
 }
+
+static PROCESS_BYTES: AtomicU64 = AtomicU64::new(0);
 
 /// The running count of one rebuild.
 #[derive(Debug, Default)]
@@ -72,6 +75,17 @@ pub fn unchanged() {
 /// Counts downloaded bytes.
 pub fn bytes(count: u64) {
     add(|traffic| &traffic.bytes, count);
+    other_bytes(count);
+}
+
+/// Counts downloaded bytes that a rebuild does not state, such as those of git and of change feeds.
+pub fn other_bytes(count: u64) {
+    PROCESS_BYTES.fetch_add(count, Ordering::Relaxed);
+}
+
+/// Returns how many bytes this process has downloaded since its start.
+pub fn process_bytes() -> u64 {
+    PROCESS_BYTES.load(Ordering::Relaxed)
 }
 
 /// Counts a connection of git to a remote repository.
