@@ -14,6 +14,7 @@ pub mod publisher;
 pub mod receiver;
 pub mod remove;
 pub mod setup;
+pub mod volunteer;
 pub mod watch;
 
 pub use config_file::Location;

@@ -21,6 +21,7 @@ use tokio::task::{JoinHandle, JoinSet};
 
 use self::server::{Ready, Server};
 use crate::alerts::receivers::{AlertSources, Receivers};
+use crate::attendance::roll_call::RollCall;
 use crate::config::log_key::key_of;
 use crate::config::log_settings::LogSettings;
 use crate::config::{Config, MeshSection, SharedSection, load_key, make_key};
@@ -29,8 +30,8 @@ use crate::ingest::inbox::Inbox;
 use crate::ingest::untallied::Untallied;
 use crate::ingest::views::Views;
 use crate::ingest::{Ingest, Watchers, resume_tally};
-use crate::members::invitations;
 use crate::members::joining::Joining;
+use crate::members::{invitations, volunteers};
 use crate::metrics::Metrics;
 use crate::peers::confirmers::Confirmers;
 use crate::peers::mesh::{MeshStore, tell_checkpoints};
@@ -190,6 +191,7 @@ impl Core {
             untallied: Arc::clone(&untallied),
             first: None,
             is_policy_refused: Arc::default(),
+            roll_call: RollCall::default(),
         };
         Ok((Self { app: Arc::new(site), ended, untallied, tally, cosigning, inbox, is_new: held == 0, elsewhere }, go))
     }
@@ -317,7 +319,7 @@ async fn serve(
     let has_peers = config.mesh.as_ref().is_some_and(|mesh| must_have_peers(mesh, &paths) || paths.peers().exists());
     let may_be_old = first == FirstSignature::Confirmed && (has_peers || !config.log.mirrors.is_empty());
     let (core, go) = tokio::task::spawn_blocking(move || Core::open(parts, shared, may_be_old, settings)).await??;
-    let backup = tokio::task::block_in_place(|| crate::backup::start(&config, core.app.store())).context("watching the backup")?;
+    let upkeep = start_upkeep(&config, &core.app)?;
     // Before the writer begins: a new receiver gets every verdict from now on.
     let receivers = start_receivers(&config, &core.app)?;
     let mesh = match &config.mesh {
@@ -360,7 +362,7 @@ async fn serve(
     tracing::info!("stopping");
     server.stop_accepting();
     app.views.stop();
-    drop((receivers, backup));
+    drop((receivers, upkeep));
     untallied.stop();
     if let Some((mesh, task)) = mesh {
         mesh.stop().await;
@@ -469,8 +471,18 @@ fn parts_of(config: &Config, policy: PolicyText) -> anyhow::Result<Parts> {
     })
 }
 
+/// Starts the tasks that watch the backup, the operators' attendance and the volunteers' calls.
+fn start_upkeep(config: &Config, site: &Site) -> anyhow::Result<JoinSet<()>> {
+    let store = site.store();
+    let mut tasks = tokio::task::block_in_place(|| crate::backup::start(config, store)).context("watching the backup")?;
+    tasks.spawn(site.roll_call.clone().run(Arc::clone(store), Arc::clone(&site.policy), site.ingest.reloads(), site.log_key.signer_id()));
+    tasks.spawn(volunteers::calls::follow_verdicts(Arc::clone(store)));
+    Ok(tasks)
+}
+
 fn start_receivers(config: &Config, site: &Site) -> anyhow::Result<Receivers> {
-    let sources = AlertSources { ingest: &site.ingest, views: &site.views, policy: &site.policy, started: site.started };
+    let sources =
+        AlertSources { ingest: &site.ingest, views: &site.views, policy: &site.policy, started: site.started, roll_call: &site.roll_call };
     Receivers::start(config, &sources).context("setting up the alert destinations")
 }
 

@@ -13,8 +13,8 @@
 //! | `metrics`, `outbound`, `rpc` | counters, the HTTP client, and generated gRPC code |
 //! | `ingest` | verifies what comes in, and writes it in batches |
 //! | `verdicts` | tallies results, and logs the verdicts that have changed |
-//! | `config` | reads the configuration file and the keys |
-//! | `alerts`, `members`, `peers`, `publishers` | send webhooks and mail; let operators join; talk to the mesh and to witnesses; poll static files |
+//! | `attendance`, `config` | find out which operators are at work; read the configuration file and the keys |
+//! | `alerts`, `members`, `peers`, `publishers` | send webhooks and mail; let operators and volunteers join; talk to the mesh and to witnesses; poll static files |
 //! | `backup` | watches the continuous backup, and keeps a restore from undoing revocations |
 //! | `serve` | answers HTTP and gRPC, and shows the dashboard |
 //! | `daemon` | starts all of these, and stops them |
@@ -37,6 +37,7 @@ pub mod ingest;
 #[doc(hidden)]
 pub mod verdicts;
 
+mod attendance;
 #[doc(hidden)]
 pub mod config;
 

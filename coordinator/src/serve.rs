@@ -25,6 +25,7 @@ mod operators;
 pub mod orders;
 mod outside;
 mod rebuilderd;
+mod reports;
 pub mod site;
 mod tags;
 
@@ -84,7 +85,7 @@ pub fn router(app: &App) -> Router {
         .route("/metrics", get(metrics::metrics))
         .route("/healthz", get(health::healthz))
         .route("/readyz", get(health::readyz));
-    let others = dashboard::routes().merge(feeds::routes()).merge(orders::routes());
+    let others = dashboard::routes().merge(feeds::routes()).merge(orders::routes()).merge(reports::routes());
     let compressed = of_log.merge(of_address).merge(changing).merge(others).layer(CompressionLayer::new());
     // The one look-up that every client makes for every file. It has no layers of its own, because they would slow it down.
     let fast = Router::new().route("/api/v1/artifacts/{digest}/verdict", get(artifacts::verdict));

@@ -10,6 +10,7 @@ use tokio::task::block_in_place;
 
 use super::alert::{alert, page_of};
 use super::early::Role;
+use crate::attendance::roll_call::ShortageAlarm;
 use crate::store::backup::Alarm;
 use crate::store::{Store, VerdictView};
 use crate::verdicts::advisories::{Bulletin, behind};
@@ -36,6 +37,8 @@ pub(crate) enum News {
     Tainted(Taint),
     /// The continuous backup lags, or no longer does. Only receivers get this. The text is the name of the log.
     Backup(Alarm, String),
+    /// Too few operators are at work, or enough are again. Only receivers get this. The text is the name of the log.
+    Operators(ShortageAlarm, String),
 }
 
 /// Decides about a verdict. If its results cannot be read, a risk signal holds the file, because its cooldown is then unknown.
@@ -91,7 +94,7 @@ impl News {
     /// The advisory, unless this is a verdict.
     pub(crate) fn bulletin(&self) -> Option<&Bulletin> {
         match self {
-            Self::Verdict(..) | Self::Warned(..) | Self::Cleared(..) | Self::Tainted(_) | Self::Backup(..) => None,
+            Self::Verdict(..) | Self::Warned(..) | Self::Cleared(..) | Self::Tainted(_) | Self::Backup(..) | Self::Operators(..) => None,
             Self::Advised(bulletin, ..) | Self::Withdrawn(bulletin, _) => Some(bulletin),
         }
     }
@@ -107,6 +110,8 @@ impl News {
             Self::Tainted(_) => "taint.found",
             Self::Backup(Alarm { is_raised: true, .. }, _) => "backup.lagging",
             Self::Backup(..) => "backup.recovered",
+            Self::Operators(alarm, _) if alarm.shortages.is_empty() => "operators.recovered",
+            Self::Operators(..) => "operators.missing",
         }
     }
 
@@ -119,7 +124,7 @@ impl News {
             Self::Advised(bulletin, ..) => format!("advisory_{}", bulletin.key().to_hex()),
             Self::Withdrawn(bulletin, _) => format!("withdrawal_{}", bulletin.key().to_hex()),
             Self::Tainted(taint) => format!("taint_{}_{}", taint.artifact.digest.to_hex(), taint.time.unix_seconds()),
-            Self::Backup(alarm, _) => format!("{}_{}", self.kind().replace('.', "_"), alarm.since.unix_seconds()),
+            Self::Backup(..) | Self::Operators(..) => format!("{}_{}", self.kind().replace('.', "_"), self.time().unix_seconds()),
         }
     }
 
@@ -129,6 +134,7 @@ impl News {
             Self::Advised(_, time, _) | Self::Withdrawn(_, time) => *time,
             Self::Tainted(taint) => taint.time,
             Self::Backup(alarm, _) => alarm.since,
+            Self::Operators(alarm, _) => alarm.since,
         }
     }
 
@@ -148,6 +154,7 @@ impl News {
                 json!({"package": slot.package, "file": slot.file, "digest": digest, "taint": taint})
             }
             Self::Backup(alarm, log) => json!({"lagging": alarm.is_raised, "log": log}),
+            Self::Operators(alarm, log) => json!({"shortages": alarm.shortages, "log": log}),
         };
         if let Some(builds) = self.builds() {
             data["builtWith"] = json!(builds);
@@ -162,7 +169,7 @@ impl News {
             Self::Advised(bulletin, ..) => bulletin.page(),
             Self::Tainted(taint) => page_of(&taint.artifact),
             Self::Withdrawn(..) => "incidents".to_owned(),
-            Self::Backup(..) => "readyz".to_owned(),
+            Self::Backup(..) | Self::Operators(..) => "readyz".to_owned(),
         }
     }
 }

@@ -23,6 +23,7 @@ use tokio::time::sleep;
 use super::early::Role;
 use super::follow::{Follower, Step};
 use super::news::News;
+use crate::attendance::roll_call::{RollCall, ShortageAlarm};
 use crate::ingest::reloading::Reloads;
 use crate::ingest::views::Views;
 use crate::metrics::{Metrics, ToReceiver};
@@ -59,6 +60,7 @@ struct Receiver {
     metrics: Metrics,
     policy: Arc<Policy>,
     store: Arc<Store>,
+    roll_call: RollCall,
     /// The dashboard's address.
     address: Option<String>,
 }
@@ -112,6 +114,8 @@ impl Receiver {
         self.use_policy(&mut reloads, started).await;
         let mut alarm = self.store.backup().alarm();
         alarm.mark_changed();
+        let mut shortage = self.roll_call.alarm();
+        shortage.mark_changed();
         loop {
             let step = tokio::select! {
                 // The policy goes first, because the next entry may depend on it.
@@ -124,6 +128,13 @@ impl Receiver {
                     let known = *alarm.borrow_and_update();
                     if let Some(known) = known {
                         self.tell_of_backup(known).await;
+                    }
+                    continue;
+                }
+                Ok(()) = shortage.changed() => {
+                    let known = shortage.borrow_and_update().clone();
+                    if let Some(known) = known {
+                        self.tell_of_operators(known).await;
                     }
                     continue;
                 }
@@ -163,18 +174,25 @@ impl Receiver {
         }
     }
 
-    /// Says that the backup lags, or that it no longer does. A receiver that follows only certain packages is not told.
+    /// Says that the backup lags, or that it no longer does.
     async fn tell_of_backup(&mut self, alarm: Alarm) {
-        let key = Digest::of(b"backup");
-        let is_wanted = self.only.packages.is_empty();
-        if !is_wanted || alarm.is_raised == self.place.told(key).is_some() {
+        self.tell_of_network(Digest::of(b"backup"), alarm.is_raised.then(|| "lagging".to_owned()), |log| News::Backup(alarm, log)).await;
+    }
+
+    /// Says that too few operators are at work, or that enough are again.
+    async fn tell_of_operators(&mut self, alarm: ShortageAlarm) {
+        self.tell_of_network(Digest::of(b"operators"), alarm.gist(), |log| News::Operators(alarm, log)).await;
+    }
+
+    /// Sends a change of the alarm `key`, whose `gist` is `None` while it is off. A receiver that follows only certain packages is not told.
+    async fn tell_of_network(&mut self, key: Digest, gist: Option<String>, news: impl FnOnce(String) -> News) {
+        if !self.only.packages.is_empty() || gist.as_deref() == self.place.told(key) {
             return;
         }
         // The first line of a checkpoint is the name of its log.
         let log = String::from_utf8_lossy(&self.store.log().published().note).lines().next().unwrap_or_default().to_owned();
-        self.deliver(&News::Backup(alarm, log)).await;
-        let said = alarm.is_raised.then(|| "lagging".to_owned());
-        let kept = block_in_place(|| self.place.accepted(self.place.next().saturating_sub(1), key, said));
+        self.deliver(&news(log)).await;
+        let kept = block_in_place(|| self.place.accepted(self.place.next().saturating_sub(1), key, gist));
         self.report(kept);
     }
 

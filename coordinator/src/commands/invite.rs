@@ -61,11 +61,7 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
 fn invite(config: &Config, arguments: &Arguments) -> anyhow::Result<Invitation> {
     let name = arguments.name.clone();
     ensure!(name.as_deref().is_none_or(is_plain_name), "--name: expected 1 to 64 letters, digits, `-`, `_` and `.`");
-    let paths = Paths::new(&config.data_dir);
-    let address = match arguments.address.as_ref().or(config.address.as_ref()) {
-        Some(address) => checked(address)?,
-        None => local_address(config, &paths)?,
-    };
+    let address = public_address(config, arguments.address.as_ref())?;
     let log = config.verifier_key()?;
     let mut bytes = [0; 16];
     getrandom::fill(&mut bytes).context("getting random bytes")?;
@@ -75,6 +71,11 @@ fn invite(config: &Config, arguments: &Arguments) -> anyhow::Result<Invitation> 
     let kept = keep(&state, &token, Terms { name: name.clone(), until, used_by: None });
     kept.with_context(|| format!("writing to `{}`", state.place("invitations").display()))?;
     Ok(Invitation { token, name, address, log })
+}
+
+/// Returns the address at which others reach the coordinator, unless one is `given`.
+pub(super) fn public_address(config: &Config, given: Option<&String>) -> anyhow::Result<String> {
+    given.or(config.address.as_ref()).map_or_else(|| local_address(config, &Paths::new(&config.data_dir)), |address| checked(address))
 }
 
 /// An address that fits into an invitation, and to which paths can be added.

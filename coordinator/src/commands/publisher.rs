@@ -4,12 +4,11 @@ use std::io::{self, Write as _};
 
 use anyhow::{Context as _, ensure};
 use quorate_proto::OperatorId;
-use quorate_proto::invitation::enrolment;
 use quorate_publishers::FolderUrl;
 use quorate_tally::Policy;
 
 use super::config_file::{Location, load};
-use crate::members::joining::has_undated_join;
+use crate::members::joining::{self, has_undated_join};
 use crate::publishers::followed;
 use crate::store::PolicyText;
 use crate::store::state::InForce;
@@ -98,15 +97,8 @@ pub fn run(Arguments { command, location }: &Arguments) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Adds an operator whose membership begins now, as an invitation does.
 fn enrol(in_force: &InForce, policy: &Policy, name: &str, key: OperatorId) -> anyhow::Result<Policy> {
-    let index = in_force.state.log_size().context("reading the size of the log")?;
-    let longer = policy.with_newcomer(&format!("\n{}", enrolment(name, key)), index);
-    let longer = longer.ok().filter(|longer| longer.named(name) == Some(key));
-    let longer =
-        longer.with_context(|| format!("cannot add `{name}`: the name is not valid, or the policy has that name or key already"))?;
-    PolicyText::parse(longer.text().into())?;
-    in_force.put(policy.text().as_bytes(), longer.text().as_bytes())?;
+    let longer = joining::enrol(in_force, policy, name, key)?;
     println!("added `{name}` to the policy: new releases need {} of {} operators", longer.threshold(), longer.size());
     let publishers = followed::list(&in_force.state)?.into_iter().filter(|publisher| policy.enrolled().contains(&publisher.operator));
     if longer.threshold() + publishers.count() > policy.size() {

@@ -19,6 +19,9 @@ use crate::config::{Config, load_key};
 use crate::store::state::State;
 use crate::store::state::watch_list::Stored;
 
+/// The most entries that a command names. It covers a large lock file, whose names the owner should review, but not a ranking.
+const NAMED_MAX: usize = 3_000;
+
 /// The options of `watch`.
 #[derive(Debug, clap::Args)]
 pub struct Arguments {
@@ -105,14 +108,17 @@ fn change(arguments: &Arguments, config: &Config, key: &SecretKey, state: &State
         }
         Command::List => return print(&list).map(|()| true),
         Command::Add { wanted } => {
-            list.packages.extend(entries::named(wanted, &arguments.mirror, arguments.actions, entries::Purpose::Add)?);
-            list.packages.difference(&held.packages).for_each(|package| eprintln!("added {package}"));
+            let wanted = entries::named(wanted, &arguments.mirror, arguments.actions, entries::Purpose::Add)?;
+            let all = wanted.union(&held.packages).count();
+            ensure!(all <= WATCHED_MAX, "the list would have {all} entries, and the limit is {WATCHED_MAX}: nothing was changed");
+            report("added", wanted.difference(&held.packages));
+            editor.add(wanted)?;
         }
         Command::Remove { unwanted } => {
             let unwanted = entries::named(unwanted, &arguments.mirror, arguments.actions, entries::Purpose::Remove)?;
             list.packages.retain(|package| !unwanted.contains(package) && !unwanted.contains(&package.without_version()));
             ensure!(list != held, "the list has none of these: `quorate-coordinator watch list` prints it");
-            held.packages.difference(&list.packages).for_each(|package| eprintln!("removed {package}"));
+            report("removed", held.packages.difference(&list.packages));
         }
         Command::Follow { kind, address } => editor.follow(*kind, address.as_ref())?,
         Command::Unfollow { kind } => editor.unfollow(*kind)?,
@@ -120,7 +126,6 @@ fn change(arguments: &Arguments, config: &Config, key: &SecretKey, state: &State
         Command::Debian { service, address } => editor.set_debian(*service, address.as_ref())?,
     }
     let (all, pinned) = (list.packages.len(), list.packages.iter().filter(|package| package.version().is_some()).count());
-    ensure!(all <= WATCHED_MAX, "the list would have {all} entries, and the limit is {WATCHED_MAX}: nothing was changed");
     let followed = list.registries.iter().map(|kind| kind.as_str()).collect::<Vec<_>>().join(", ");
     if list != held && !stored.replace(list)? {
         return Ok(false);
@@ -130,6 +135,15 @@ fn change(arguments: &Arguments, config: &Config, key: &SecretKey, state: &State
         println!("it follows all of {followed}");
     }
     Ok(true)
+}
+
+/// Names the first of some changed entries, and counts the others.
+fn report<'p>(change: &str, mut packages: impl Iterator<Item = &'p Purl>) {
+    packages.by_ref().take(NAMED_MAX).for_each(|package| eprintln!("{change} {package}"));
+    let others = packages.count();
+    if others > 0 {
+        eprintln!("{change} {others} more");
+    }
 }
 
 fn print(list: &WatchList) -> anyhow::Result<()> {

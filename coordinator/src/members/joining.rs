@@ -8,6 +8,7 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::{fmt, io};
 
+use anyhow::Context as _;
 use quorate_proto::invitation::{Join, JoinError, Joined, enrolment};
 use quorate_proto::{OperatorId, Timestamp};
 use quorate_tally::Policy;
@@ -85,6 +86,11 @@ impl Joining {
         Self { log: Some(log), ..self }
     }
 
+    /// Returns the addresses for the mesh of a new node.
+    pub(crate) fn mesh(&self) -> &[String] {
+        &self.mesh
+    }
+
     /// Answers a request, the bytes of a signed [`Join`]. Blocks.
     ///
     /// Returns `None` while a changed policy is not in effect. The same request is then sent again, which changes nothing.
@@ -151,6 +157,18 @@ impl fmt::Debug for Joining {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Joining").field("policy", &self.policy).finish_non_exhaustive()
     }
+}
+
+/// Adds an operator whose membership begins now, as an invitation does. Returns the new policy.
+pub(crate) fn enrol(in_force: &InForce, policy: &Policy, name: &str, key: OperatorId) -> anyhow::Result<Policy> {
+    let index = in_force.state.log_size().context("reading the size of the log")?;
+    let longer = policy.with_newcomer(&format!("\n{}", enrolment(name, key)), index);
+    let longer = longer.ok().filter(|longer| longer.named(name) == Some(key));
+    let longer =
+        longer.with_context(|| format!("cannot add `{name}`: the name is not valid, or the policy has that name or key already"))?;
+    PolicyText::parse(longer.text().into())?;
+    in_force.put(policy.text().as_bytes(), longer.text().as_bytes())?;
+    Ok(longer)
 }
 
 /// The warning about a policy for which [`has_undated_join`] holds.

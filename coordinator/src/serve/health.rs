@@ -66,14 +66,15 @@ pub(super) async fn healthz(State(app): State<App>) -> Result<&'static str, ApiE
 }
 
 /// Answers `ready`, or one problem per line. A coordinator that waits for others has status 200: a load balancer must still let
-/// readers and peers through.
+/// readers and peers through. So does one whose operators are too few, because their nodes must be able to come back.
 pub(super) async fn readyz(State(app): State<App>) -> Response {
     let problems: Vec<_> = Problem::ALL.into_iter().filter(|problem| problem.is_in(&app)).collect();
-    let lines: Vec<_> = problems.iter().map(|problem| format!("{problem}\n")).collect();
+    let shortages = app.roll_call.latest().shortages.into_iter().map(|shortage| shortage.text);
+    let lines: Vec<_> = problems.iter().map(ToString::to_string).chain(shortages).map(|line| line + "\n").collect();
     match problems[..] {
         [] if app.is_policy_refused.load(Ordering::Relaxed) => REFUSED_POLICY.into_response(),
         [] if has_pending_policy(&app).await => "the policy has changed, and takes effect in a moment\n".into_response(),
-        [] => "ready".into_response(),
+        [] if lines.is_empty() => "ready".into_response(),
         _ if problems
             .iter()
             .all(|problem| matches!(problem, Problem::Unconfirmed | Problem::Sequencer | Problem::Tally | Problem::Backup)) =>

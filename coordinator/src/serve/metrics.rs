@@ -12,6 +12,7 @@ use prometheus_client::registry::Registry;
 
 use super::coverage;
 use super::health::Problem;
+use crate::attendance::Shortage;
 use crate::metrics::Part;
 use crate::serve::site::{ApiError, App};
 use crate::store::backup::Lag;
@@ -29,6 +30,7 @@ pub(super) async fn metrics(State(app): State<App>, headers: HeaderMap) -> Resul
         coverage::register(&figures, &mut registry);
         encode_registry(&mut text, &registry).map_err(|_| ApiError::internal())?;
     }
+    encode_registry(&mut text, &of_operators(&app)).map_err(|_| ApiError::internal())?;
     if let Some(shared) = app.store().shared() {
         encode_registry(&mut text, &of_front_end(shared)).map_err(|_| ApiError::internal())?;
     }
@@ -39,6 +41,13 @@ pub(super) async fn metrics(State(app): State<App>, headers: HeaderMap) -> Resul
         text.push_str(&mesh.open_metrics());
     }
     Ok(quorate_listen::metrics(&headers, text))
+}
+
+fn of_operators(app: &App) -> Registry {
+    let (mut registry, active) = (Registry::default(), Gauge::<i64>::default());
+    active.set(i64::try_from(app.roll_call.latest().active).unwrap_or(i64::MAX));
+    registry.register("quorate_active_operators", "Operators of the policy who have a working node", active);
+    registry
 }
 
 /// The figures that only a front end of a shared store has.
@@ -77,5 +86,9 @@ fn look(app: &App) {
     }
     for problem in Problem::ALL {
         metrics.problems.get_or_create(&Part { part: problem.part() }).set(problem.is_in(app).into());
+    }
+    let shortages = app.roll_call.latest().shortages;
+    for part in Shortage::PARTS {
+        metrics.problems.get_or_create(&Part { part }).set(shortages.iter().any(|shortage| shortage.part == part).into());
     }
 }

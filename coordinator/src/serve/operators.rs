@@ -6,6 +6,7 @@ use quorate_proto::{ArtifactSlot, Digest, NodeId, OperatorId, Timestamp};
 use quorate_tally::{MarkKind, Policy};
 use serde::Serialize;
 
+use crate::attendance::reports::{self, StoredReport};
 use crate::serve::site::{ApiError, App};
 use crate::store::{NodeSummary, Store, StoreError, StoredMark};
 use crate::verdicts::drill::{DrillView, in_log};
@@ -28,6 +29,8 @@ struct OperatorRow {
     follower: bool,
     nodes: Vec<NodeRow>,
     marks: Vec<MarkRow>,
+    /// The latest report of each of its nodes.
+    reports: Vec<StoredReport>,
 }
 
 #[derive(Serialize)]
@@ -80,7 +83,9 @@ impl OperatorRow {
         let nodes = store.nodes_of(operator)?.into_iter().map(NodeRow::from).collect();
         let marks = store.marks_of(operator)?.into_iter().map(MarkRow::from).collect();
         let follower = store.record_of(operator)?.is_follower();
-        Ok(Self { name: policy.name_of(&operator), operator, follower, nodes, marks })
+        let reports = reports::of_operator(&store.state(), operator);
+        let reports = reports.map_err(|source| StoreError::Io { activity: "reading the reports of nodes", source })?;
+        Ok(Self { name: policy.name_of(&operator), operator, follower, nodes, marks, reports })
     }
 }
 

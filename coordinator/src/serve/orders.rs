@@ -80,7 +80,7 @@ async fn one(State(app): State<App>, Segment(text): Segment<String>) -> Result<J
     let (wanted, policy) = (digest(&text)?, app.policy.clone());
     let found = app.read(move |store| {
         let order = in_force(store, &policy, now())?.into_iter().find(|order| order.digest() == wanted);
-        order.map(|order| Progress::of(store, &order, policy.name_of_signer(&order.order().signer))).transpose()
+        order.map(|order| Progress::of(store, &order, &policy, now())).transpose()
     });
     found.await?.map(Json).ok_or_else(|| ApiError::not_found("no order in force has this digest"))
 }

@@ -24,6 +24,7 @@ pub(crate) use error::Parsed;
 pub(crate) use lookup::{SlotQuery, digest, pick};
 
 use crate::alerts::follow::Follower;
+use crate::attendance::roll_call::RollCall;
 use crate::ingest::Ingest;
 use crate::ingest::reloading::Reloaded;
 use crate::ingest::views::Views;
@@ -68,6 +69,8 @@ pub struct Site {
     pub(crate) first: Option<App>,
     /// Whether the policy file has changed to something that cannot be used.
     pub(crate) is_policy_refused: Arc<AtomicBool>,
+    /// Whether enough operators are at work.
+    pub(crate) roll_call: RollCall,
 }
 
 /// Largest number of concurrent reads of the store. Each blocks one of tokio's 512 threads, and ingest needs some too.
@@ -93,6 +96,7 @@ pub struct Limits {
     long_reads: Arc<Semaphore>,
     pub(crate) calls: Arc<Semaphore>,
     pub(crate) arriving: Shares,
+    pub(crate) volunteers: Arc<Semaphore>,
 }
 
 impl Default for Limits {
@@ -102,6 +106,7 @@ impl Default for Limits {
             long_reads: Arc::new(Semaphore::new(LONG_READS_MAX)),
             calls: Arc::new(Semaphore::new(CALLS_MAX)),
             arriving: Shares::new(ARRIVING_BYTES_MAX),
+            volunteers: Arc::new(Semaphore::new(1)),
         }
     }
 }
@@ -136,6 +141,7 @@ impl Site {
             limits: self.limits.clone(),
             first: Some(Arc::clone(self.first.as_ref().unwrap_or(self))),
             is_policy_refused: Arc::clone(&self.is_policy_refused),
+            roll_call: self.roll_call.clone(),
         })
     }
 

@@ -1,7 +1,9 @@
-//! What a coordinator keeps beside its log: orders, invitations, secrets of drills, receivers and their cursors, and the watch list.
+//! What a coordinator keeps beside its log: orders, invitations, secrets of drills, receivers and their cursors, the watch list, the
+//! reports of nodes, and volunteers.
 //!
 //! Each has a name such as `orders/ID.json`. It is a file of the data folder, or a row of a shared store. Every write is durable.
 
+mod document;
 mod in_force;
 pub(crate) mod watch_list;
 
@@ -15,10 +17,12 @@ use quorate_postgres::{Database, ToSql};
 use quorate_proto::format::{Format, FormatError};
 
 use super::files::{adopt, rewrite, turn, write_new};
+pub(crate) use document::Document;
 pub(crate) use in_force::InForce;
 
 /// The folders, and the names outside of them.
-pub(crate) const FOLDERS: [&str; 6] = ["alerts", "drills", "invitations", "orders", "publishers", "receivers"];
+pub(crate) const FOLDERS: [&str; 9] =
+    ["alerts", "drills", "invitations", "orders", "publishers", "receivers", "reports", "volunteering", "volunteers"];
 pub(crate) const WATCH_LIST: &str = "watch-list.json";
 pub(crate) const WATCH_CHANGES: &str = "watch-changes.json";
 pub(crate) const WEBHOOK_KEY: &str = "alerts/signing.key";

@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 use crate::commitments::recomputed;
 use crate::harness::{PATIENCE, Place, Running, client};
 
-fn person() -> SecretKey {
+pub(crate) fn person() -> SecretKey {
     SecretKey::from_seed(&[60; 32])
 }
 
@@ -28,7 +28,7 @@ fn signed(declaration: Declaration, key: &SecretKey) -> Vec<u8> {
     declaration.sign(key).unwrap().bytes().to_vec()
 }
 
-fn advises(key: &SecretKey, about: &ArtifactId) -> Vec<u8> {
+pub(crate) fn advises(key: &SecretKey, about: &ArtifactId) -> Vec<u8> {
     signed(Declaration::Advisory(advisory(key.signer_id(), "A-1", about.digest)), key)
 }
 

@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 use quorate_proto::Digest;
 
+use crate::declarations::{advises, declare, person};
 use crate::fixture::{Network, artifact, identical};
 use crate::harness::{PATIENCE, Place, Running, binary};
 
@@ -70,7 +71,8 @@ async fn nothing_is_signed_until_somebody_has_answered_or_the_owner_says_alone()
     assert!(std::process::Command::new("cp").arg("-a").args([&place.data(), &backup]).status().unwrap().success());
 
     // A newer policy, a peer that is gone, and a mirror that has nothing yet.
-    fs::write(place.folder.path().join("policy.toml"), network.policy(2)).unwrap();
+    let signer = format!("[[person]]\nname = \"incidents\"\nkey = \"{}\"\nmay = [\"advise\"]", person().signer_id());
+    fs::write(place.folder.path().join("policy.toml"), format!("{}\n{signer}\n", network.policy(2))).unwrap();
     let others = format!("mirrors = [{:?}]\n[mesh]\nbootstrap = [\"/ip4/127.0.0.1/tcp/1\"]", mirror.display().to_string());
     fs::write(&config, fs::read_to_string(&config).unwrap().replace("[mesh]", &others)).unwrap();
     let mut running = place.start().await;
@@ -78,6 +80,8 @@ async fn nothing_is_signed_until_somebody_has_answered_or_the_owner_says_alone()
     let (status, said) = running.get("/readyz").await;
     assert!(status == 200 && String::from_utf8(said).unwrap().contains("--alone"));
     assert_eq!((running.head().await.size, running.get("/").await.0), (size, 200));
+    let (status, refusal) = declare(&running, &advises(&person(), &artifact("a", "1", ""))).await;
+    assert!(status == 503 && refusal.to_string().contains("waits for a peer") && refusal.to_string().contains("--alone"), "{refusal}");
     running.stop();
     assert_eq!(checkpoint(), first);
 

@@ -2,6 +2,7 @@
 #![expect(clippy::unwrap_used, reason = "tests")]
 
 use std::fs;
+use std::process::Command;
 
 use crate::fixture::Network;
 use crate::harness::{Place, binary};
@@ -50,4 +51,29 @@ fn a_policy_in_utf_16_is_refused_for_its_encoding() {
     fs::write(place.folder.path().join("new.toml"), as_utf_16(&policy)).unwrap();
     let refusal = run(&place, &["policy", "--set", "new.toml"]).unwrap_err();
     assert!(refusal.contains("it is saved as UTF-16: save it as UTF-8"), "{refusal}");
+}
+
+#[test]
+fn the_lines_of_the_guide_turn_the_rankings_into_a_watch_list() {
+    let place = Place::new(&Network::new(1).policy(1));
+    let folder = place.folder.path();
+    // These rankings have the form of the real ones. npm packs a local directory in place of the published package.
+    let names = ["@scope/name".to_owned(), "UpperCase".to_owned()].into_iter().chain((0..15_000).map(|number| format!("name-{number}")));
+    let names: Vec<_> = names.collect();
+    let rows: Vec<_> = names[1..].iter().map(|name| format!("1000,\"{name}\"\r\n")).collect();
+    fs::write(folder.join("top-pypi-packages.csv"), format!("download_count,project\r\n{}", rows.concat())).unwrap();
+    fs::create_dir_all(folder.join("ranking/lib")).unwrap();
+    fs::write(folder.join("ranking/package.json"), r#"{"name": "npm-high-impact", "version": "1.0.0"}"#).unwrap();
+    fs::write(folder.join("ranking/lib/top-download.js"), format!("export const topDownload = [\n  '{}'\n]\n", names.join("',\n  '")))
+        .unwrap();
+
+    let guide = include_str!("../../../docs/run-a-coordinator.md");
+    let lines = guide.split("```sh").find_map(|block| block.split("```").next().filter(|block| block.contains(">npm.txt"))).unwrap();
+    let lines = lines.replace("--silent npm-high-impact", "--silent --offline ./ranking");
+    assert!(Command::new("sh").args(["-ec", &lines]).current_dir(folder).status().unwrap().success());
+    run(&place, &["watch", "add", "npm.txt", "pypi.txt"]).unwrap();
+    let list = run(&place, &["watch", "list"]).unwrap();
+    let count = |prefix: &str| list.lines().filter(|line| line.starts_with(prefix)).count();
+    assert_eq!([count("pkg:npm/"), count("pkg:pypi/")], [12_000, 5_000]);
+    assert_eq!(["pkg:npm/%40scope/name", "pkg:npm/UpperCase", "pkg:pypi/uppercase"].map(count), [1, 1, 1]);
 }

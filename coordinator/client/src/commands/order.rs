@@ -33,7 +33,7 @@ const SHOWN_MAX: usize = 20;
 
 /// Ends `quorate incident order --help`.
 const EXAMPLES: &str = "\
-A node follows a rebuild request if its policy lists your key with `may = [\"order\"]`. \
+A node follows a rebuild request if your key has `may = [\"order\"]` in its own policy, or in that of a network whose requests it follows. \
 `quorate incident declare key FILE` makes a key.
 
 With `--without`, `--commit` or `--newest-tools`, a node builds only what it has reproduced before. \
@@ -105,6 +105,8 @@ struct OrderView<'a> {
     #[serde(flatten)]
     way: Option<&'a Way>,
     until: Option<Timestamp>,
+    /// Who follows the first order.
+    operators: &'a [status::Follower],
     notes: &'a [String],
 }
 
@@ -124,7 +126,11 @@ pub(crate) async fn run(session: &Session, args: &Args, format: Format, paint: P
     }
     // Who was asked has seen the rest.
     let ordered = if new.yes { draft.as_str() } else { draft.split_inclusive('\n').next().unwrap_or_default() };
-    Ok(answer(ordered, &signed, &releases, notes, format))
+    let followers = match signed.first() {
+        Some(order) => status::followers(&session.server, order.digest()).await,
+        None => Vec::new(),
+    };
+    Ok(answer(ordered, &signed, &releases, &followers, notes, format))
 }
 
 impl New {
@@ -203,7 +209,14 @@ impl New {
 }
 
 /// `ordered` are the orders in words. `sent` is empty if the user did not agree.
-fn answer(ordered: &str, sent: &[VerifiedOrder], releases: &[Purl], notes: Vec<String>, format: Format) -> Answer {
+fn answer(
+    ordered: &str,
+    sent: &[VerifiedOrder],
+    releases: &[Purl],
+    followers: &[status::Follower],
+    notes: Vec<String>,
+    format: Format,
+) -> Answer {
     let exit = if sent.is_empty() { Exit::Failed } else { Exit::Met };
     let stdout = match format {
         Format::Json => json_answer(
@@ -214,6 +227,7 @@ fn answer(ordered: &str, sent: &[VerifiedOrder], releases: &[Purl], notes: Vec<S
                 releases,
                 way: sent.first().map(|order| &order.order().way),
                 until: sent.first().map(|order| order.order().until),
+                operators: followers,
                 notes: &notes,
             },
         ),
@@ -224,7 +238,7 @@ fn answer(ordered: &str, sent: &[VerifiedOrder], releases: &[Purl], notes: Vec<S
                 line(&mut text, "order", &order.digest().to_string());
             }
             line(&mut text, "follow", "quorate incident order status");
-            text
+            text + &status::followers_in_words(followers)
         }
     };
     Answer { stdout, notes, exit }

@@ -83,6 +83,11 @@ fn parts(news: &News, address: Option<&str>) -> Vec<Vec<Part>> {
         News::Backup(_, log) => {
             vec![vec![Ours("Backup of ".to_owned()), Theirs(log.clone()), Ours(" has caught up, or was disabled".to_owned())]]
         }
+        News::Operators(alarm, log) => {
+            let state = if alarm.shortages.is_empty() { " has enough operators again" } else { " needs attention" };
+            let first = vec![Ours("Network ".to_owned()), Theirs(log.clone()), Ours(state.to_owned())];
+            [first].into_iter().chain(alarm.shortages.iter().map(|shortage| vec![Theirs(shortage.text.clone())])).collect()
+        }
     };
     lines.extend(news.builds().into_iter().flat_map(of_builds));
     lines.extend(address.map(|address| vec![Ours(format!("{}/{}", address.trim_end_matches('/'), news.page()))]));

@@ -16,6 +16,7 @@ use super::mail::Mail;
 use super::place::Place;
 use super::webhook::{Webhook, public_key};
 use super::{Receiver, Way, check_name};
+use crate::attendance::roll_call::RollCall;
 use crate::config::{AlertsSection, Config, kept_key};
 use crate::ingest::Ingest;
 use crate::ingest::reloading::Reloads;
@@ -41,6 +42,7 @@ pub(crate) struct AlertSources<'a> {
     pub(crate) policy: &'a Arc<Policy>,
     /// When the policy was read.
     pub(crate) started: Timestamp,
+    pub(crate) roll_call: &'a RollCall,
 }
 
 struct Roster {
@@ -49,6 +51,7 @@ struct Roster {
     views: Arc<Views>,
     policy: Arc<Policy>,
     reloads: Reloads,
+    roll_call: RollCall,
     started: Timestamp,
     /// The dashboard's address.
     address: Option<String>,
@@ -74,6 +77,7 @@ impl Receivers {
             views: Arc::clone(sources.views),
             policy: Arc::clone(sources.policy),
             reloads: sources.ingest.reloads(),
+            roll_call: sources.roll_call.clone(),
             started: sources.started,
             address: config.address.clone(),
             configured: config.alerts.clone(),
@@ -185,6 +189,7 @@ impl Roster {
             metrics: self.metrics.clone(),
             policy: Arc::clone(&self.policy),
             store: Arc::clone(&self.store),
+            roll_call: self.roll_call.clone(),
             address: self.address.clone(),
         })
     }

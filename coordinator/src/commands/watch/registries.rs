@@ -1,11 +1,16 @@
 //! Changes the registries that the network follows whole, and the addresses that its nodes inherit.
 
-use anyhow::{bail, ensure};
+use std::collections::BTreeSet;
+use std::io::{self, IsTerminal as _};
+
+use anyhow::{Context as _, bail, ensure};
 use clap::builder::{PossibleValuesParser, TypedValueParser};
-use quorate_proto::PackageType;
+use quorate_manual::say;
 use quorate_proto::network::{DebianAddresses, WatchList};
+use quorate_proto::{PackageType, Purl};
 use quorate_registries::address::{HandedError, handed};
 use quorate_registries::maven::FOLLOW_WARNING;
+use quorate_registries::npm::change_feed;
 use reqwest::Url;
 
 /// One of Debian's services. Its variants have no doc comments: with them, clap prints a list for each argument.
@@ -52,9 +57,7 @@ fn feed_of(kind: PackageType) -> Feed {
         PackageType::Pypi => {
             Feed::Derived("the XML-RPC changelog beside their index, or else its RSS feed, which PyPI documents under \"APIs\"")
         }
-        PackageType::Npm => {
-            Feed::Given("the database with `_changes`, which npm documents in `docs/REPLICATE-API.md` of its repository `registry`")
-        }
+        PackageType::Npm => Feed::Given(change_feed::DESCRIPTION),
         PackageType::Cargo => {
             Feed::Derived("the RSS feed beside the downloads of their index, which the registry documents under \"Data Access\"")
         }
@@ -77,6 +80,29 @@ pub(super) struct Editor<'a> {
 }
 
 impl Editor<'_> {
+    /// Adds entries. With the first npm package whose new releases are watched, it asks for npm's change feed.
+    pub(super) fn add(&mut self, entries: BTreeSet<Purl>) -> anyhow::Result<()> {
+        let watches_npm =
+            |list: &WatchList| list.packages.iter().any(|entry| entry.kind() == Some(PackageType::Npm) && entry.version().is_none());
+        let was_asked = watches_npm(self.list) || self.list.feeds.contains_key(PackageType::Npm.as_str());
+        self.list.packages.extend(entries);
+        if was_asked || !watches_npm(self.list) {
+            return Ok(());
+        }
+        say!("Without npm's change feed, nodes poll one package a second, so they can notice a release of a long list hours late.");
+        say!("The feed is {}.", change_feed::DESCRIPTION);
+        let mut answer = String::new();
+        if io::stdin().is_terminal() {
+            eprint!("URL of npm's change feed, or nothing to go without: ");
+            io::stdin().read_line(&mut answer).context("reading the answer")?;
+        }
+        if answer.trim().is_empty() {
+            say!("To set it later, run: quorate-coordinator watch feed npm URL");
+            return Ok(());
+        }
+        self.set_feed(PackageType::Npm, Some(&change_feed::parse(&answer)?))
+    }
+
     pub(super) fn follow(&mut self, kind: PackageType, address: Option<&Url>) -> anyhow::Result<()> {
         let name = kind.as_str();
         match (address, self.list.feeds.get(name), feed_of(kind)) {
@@ -121,7 +147,7 @@ impl Editor<'_> {
             return Ok(());
         };
         self.list.feeds.insert(name.to_owned(), self.checked(address)?);
-        eprintln!("nodes that follow all of {name} read the feed at {address}");
+        eprintln!("nodes read the feed of {name} at {address}");
         Ok(())
     }
 

@@ -8,16 +8,21 @@ use super::declared::Declared;
 use super::dissent::{self, Dissents};
 use super::layout::{columns, operator_path};
 use super::words;
+use crate::members::volunteers::{self, Volunteer};
 use crate::store::{NodeSummary, Store, StoreError};
 
 /// Largest number of operators on the page. Usual policies have far fewer.
 const OPERATORS_SHOWN: usize = 150;
+
+/// Largest number of volunteers on the page.
+const VOLUNTEERS_SHOWN: usize = 50;
 
 /// The data of the page.
 pub(super) struct Operators {
     threshold: usize,
     rows: Vec<Row>,
     all: usize,
+    volunteers: Vec<Volunteer>,
 }
 
 /// An operator, with what its page shows in detail.
@@ -43,7 +48,12 @@ impl Operators {
         };
         let mut rows = policy.enrolled().iter().take(OPERATORS_SHOWN).map(row).collect::<Result<Vec<_>, StoreError>>()?;
         rows.sort_by(|a, b| a.name.cmp(&b.name));
-        Ok(Self { threshold: policy.threshold(), rows, all: policy.enrolled().len() })
+        let mut volunteers =
+            volunteers::all(&store.state()).map_err(|source| StoreError::Io { activity: "reading the volunteers", source })?;
+        // Anybody can choose a name, so only those who have worked get a row.
+        volunteers.retain(|volunteer| volunteer.credit.results > 0 && !policy.enrolled().contains(&volunteer.operator));
+        volunteers.truncate(VOLUNTEERS_SHOWN);
+        Ok(Self { threshold: policy.threshold(), rows, all: policy.enrolled().len(), volunteers })
     }
 
     pub(super) fn render(&self) -> Html {
@@ -61,6 +71,30 @@ impl Operators {
             }
             p class="quiet" { (dissent::scope()) }
             @if self.all > self.rows.len() { p class="quiet" { "Only " (self.rows.len()) " of " (self.all) " are shown. " a href="/api/v1/operators" { "All operators (JSON)" } } }
+            @if !self.volunteers.is_empty() { (self.render_volunteers()) }
+        }
+    }
+
+    fn render_volunteers(&self) -> Html {
+        html! {
+            h2 id="volunteers" { "Volunteers" }
+            p {
+                "Volunteers have no vote. They rebuild samples of the releases that nobody has listed, and a mismatch calls the operators above. "
+                "The number of rebuilds is each volunteer's own claim. " a href="/api/v1/volunteers" { "All volunteers (JSON)" }
+            }
+            table class="list" {
+                (columns(&["Volunteer", "Confirmed findings", "Rebuilds", "Last seen (UTC)"], &["Confirmed findings", "Rebuilds"]))
+                tbody {
+                    @for volunteer in &self.volunteers {
+                        tr {
+                            td data-label="Volunteer" class="break" { (words::plain(&volunteer.name, 64)) }
+                            td data-label="Confirmed findings" class="num" { (words::number(volunteer.credit.confirmed)) }
+                            td data-label="Rebuilds" class="num" { (words::number(volunteer.credit.results)) }
+                            td data-label="Last seen" class="time" { (words::time(volunteer.last_seen())) }
+                        }
+                    }
+                }
+            }
         }
     }
 }

@@ -81,7 +81,7 @@ fn entry(coordinator: &str, news: &News) -> Html {
         }
         News::Advised(..) | News::Withdrawn(..) => (news.id(), VerdictState::Compromised, Some(Severity::Critical)),
         // Only alert destinations get these.
-        News::Backup(..) | News::Tainted(_) => return html! {},
+        News::Backup(..) | News::Operators(..) | News::Tainted(_) => return html! {},
     };
     html! {
         entry {

@@ -3,10 +3,12 @@
 use std::collections::BTreeSet;
 
 use quorate_proto::order::{Order, VerifiedOrder};
-use quorate_proto::{ArtifactId, ArtifactSlot, Digest, FileName, Purl};
+use quorate_proto::{ArtifactId, ArtifactSlot, Digest, FileName, Purl, Timestamp};
+use quorate_tally::Policy;
 use quorate_tally::share::Kind;
 use serde::Serialize;
 
+use crate::attendance::Member;
 use crate::store::rows::SlotKey;
 use crate::store::{Budget, Store, StoreError};
 
@@ -24,6 +26,15 @@ pub(super) struct Progress {
     /// Whether files are missing, because reading took too long.
     truncated: bool,
     releases: Vec<Release>,
+    operators: Vec<Follower>,
+}
+
+/// Whether an operator's nodes follow the order, by their reports.
+#[derive(Serialize)]
+struct Follower {
+    name: String,
+    /// `None` if one of them does.
+    refusal: Option<String>,
 }
 
 /// A release, with those of its files that the log knows.
@@ -49,7 +60,7 @@ struct FileRow {
 }
 
 impl Progress {
-    pub(super) fn of(store: &Store, order: &VerifiedOrder, name: String) -> Result<Self, StoreError> {
+    pub(super) fn of(store: &Store, order: &VerifiedOrder, policy: &Policy, now: Timestamp) -> Result<Self, StoreError> {
         let budget = Budget::default();
         let (mut releases, mut truncated) = (Vec::new(), false);
         for package in &order.order().packages {
@@ -64,7 +75,10 @@ impl Progress {
             let files = chosen.map(|artifact| FileRow::of(store, artifact, order.order())).collect::<Result<_, _>>()?;
             releases.push(Release { package: package.clone(), files });
         }
-        Ok(Self { digest: order.digest(), name, order: order.order().clone(), truncated, releases })
+        let follower = |member: Member| Follower { refusal: member.refusal_of(order, now), name: member.name };
+        let operators = Member::all(store, policy)?.into_iter().map(follower).collect();
+        let name = policy.name_of_signer(&order.order().signer);
+        Ok(Self { digest: order.digest(), name, order: order.order().clone(), truncated, releases, operators })
     }
 }
 

@@ -37,6 +37,17 @@ struct Progress {
     order: Order,
     truncated: bool,
     releases: Vec<Release>,
+    /// Empty if the coordinator's release has no reports of nodes.
+    #[serde(default)]
+    operators: Vec<Follower>,
+}
+
+/// Whether an operator's nodes follow an order, by their reports.
+#[derive(Serialize, Deserialize)]
+pub(super) struct Follower {
+    name: String,
+    /// `None` if one of them does.
+    refusal: Option<String>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -66,9 +77,8 @@ pub(super) async fn run(server: &Server, format: Format, paint: Paint) -> anyhow
     let list: List = server.json(server.url(&["api", "v1", "orders"]), LIST_BYTES_MAX).await?.unwrap_or_default();
     let mut orders: Vec<Progress> = Vec::new();
     for listed in list.orders {
-        let url = server.url(&["api", "v1", "orders", &listed.digest.to_string()]);
         // An order may end at any moment.
-        orders.extend(server.json(url, ONE_BYTES_MAX).await?);
+        orders.extend(progress(server, listed.digest).await?);
     }
     let is_done = orders.iter().all(|order| order.done() == order.releases.len());
     let exit = if is_done { Exit::Met } else { Exit::NotEnoughEvidence };
@@ -80,6 +90,30 @@ pub(super) async fn run(server: &Server, format: Format, paint: Paint) -> anyhow
     let cut = orders.iter().any(|order| order.truncated);
     let notes = cut.then(|| "the coordinator has more files than it returned".to_owned()).into_iter().collect();
     Ok(Answer { stdout, notes, exit })
+}
+
+async fn progress(server: &Server, order: Digest) -> anyhow::Result<Option<Progress>> {
+    Ok(server.json(server.url(&["api", "v1", "orders", &order.to_string()]), ONE_BYTES_MAX).await?)
+}
+
+/// Asks who follows an order that was just sent. The order stands if that fails, so the answer is then empty.
+pub(super) async fn followers(server: &Server, order: Digest) -> Vec<Follower> {
+    progress(server, order).await.ok().flatten().map_or_default(|progress| progress.operators)
+}
+
+/// Says how many operators follow an order, and why each of the others does not.
+pub(super) fn followers_in_words(followers: &[Follower]) -> String {
+    if followers.is_empty() {
+        return String::new();
+    }
+    let following = followers.iter().filter(|follower| follower.refusal.is_none()).count();
+    let mut text = format!("  the nodes of {following} of {} follow this request\n", count(followers.len(), "operator"));
+    for Follower { name, refusal } in followers {
+        if let Some(reason) = refusal {
+            let _ = writeln!(text, "    not {}: {}", plain(name), plain(reason));
+        }
+    }
+    text
 }
 
 impl Progress {
@@ -110,7 +144,7 @@ impl Progress {
                     writeln!(text, "  {state} {} of {}: {}", plain(file.file.as_str()), release.package, file.words(self.is_repeated()));
             }
         }
-        text
+        text + &followers_in_words(&self.operators)
     }
 }
 
