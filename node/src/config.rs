@@ -4,6 +4,7 @@
 
 mod deb;
 mod engine;
+mod participation;
 mod source;
 
 use std::collections::BTreeMap;
@@ -23,6 +24,8 @@ use quorate_tally::Policy;
 use serde::Deserialize;
 
 pub use self::deb::DebConfig;
+pub use self::participation::Participation;
+use self::participation::{CoordinatorSection, LimitsSection};
 pub use self::source::{DebianSource, GitDirect, SourceConfig};
 pub use crate::farm::WorkersConfig;
 pub use crate::watch::settings::WatchConfig;
@@ -72,7 +75,7 @@ pub struct Config {
     pub watch: WatchConfig,
     /// With this table, the node is a witness, which cosigns the checkpoints of transparency logs.
     pub witness: Option<WitnessConfig>,
-    /// The resource limits of one build command. If they are too low, large packages count as `build-failed`.
+    /// The resource limits of the node, and of one build command. If the latter are too low, large packages count as `build-failed`.
     #[serde(default)]
     pub limits: LimitsConfig,
     /// The node's health checks and metrics.
@@ -146,11 +149,11 @@ impl From<MeshReach> for Reach {
 
 /// `[coordinator]`: the coordinator that receives results directly, and has orders.
 #[derive(Clone, Debug, Deserialize)]
-#[serde(default, deny_unknown_fields)]
+#[serde(from = "CoordinatorSection")]
 pub struct CoordinatorConfig {
-    /// The coordinator's URL, such as `https://quorate.example`. Without it, attestations travel only through peers.
+    /// The coordinator's URL.
     pub submit: Option<String>,
-    /// The daily limit of builds for rebuild requests, from signers with `may = ["order"]` in the node's own policy. 0 accepts none.
+    /// The daily limit of builds for rebuild requests.
     pub orders_per_day: u32,
 }
 
@@ -270,13 +273,13 @@ impl RegistryConfig {
 
 /// `[limits]`: resource limits of one build command.
 #[derive(Clone, Debug, Deserialize)]
-#[serde(default, deny_unknown_fields)]
+#[serde(from = "LimitsSection")]
 pub struct LimitsConfig {
-    /// The time after which the command is killed. A whole job may take eight times as long. Default: `1800`.
+    /// The time after which the command is killed.
     pub wall_seconds: u64,
-    /// The memory of all of the command's processes together. Default: `4294967296` (4 GiB).
+    /// The memory of all of the command's processes together.
     pub memory_bytes: u64,
-    /// The maximum number of processes and threads. Default: `512`.
+    /// The maximum number of processes and threads.
     pub process_count_max: u64,
 }
 
@@ -338,7 +341,7 @@ impl Default for MeshSection {
 
 impl Default for CoordinatorConfig {
     fn default() -> Self {
-        Self { submit: None, orders_per_day: 24 }
+        CoordinatorSection::default().into()
     }
 }
 
@@ -376,8 +379,7 @@ impl Default for BuildConfig {
 
 impl Default for LimitsConfig {
     fn default() -> Self {
-        let limits = sandbox::Limits::default();
-        Self { wall_seconds: limits.wall.as_secs(), memory_bytes: limits.memory_bytes, process_count_max: limits.process_count_max }
+        LimitsSection::default().into()
     }
 }
 
@@ -391,6 +393,7 @@ impl Config {
         let base = base.map_err(|source| ConfigError::Io { path: path.to_owned(), source })?;
         let config = toml::from_str::<Self>(&text).map_err(|error| quorate_registries::secret::masking(&text, error));
         let config = config.map_err(|source| ConfigError::Malformed { path: path.to_owned(), source })?;
+        Participation::parse(path, &text)?;
         config.under(&base).checked()
     }
 

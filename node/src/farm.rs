@@ -7,6 +7,7 @@
 mod dispatch;
 pub mod link;
 mod opinions;
+mod refs;
 mod remembered;
 pub mod roster;
 pub mod service;
@@ -34,6 +35,7 @@ use crate::queue::{Failure, JobId, Pending};
 pub use dispatch::{Activity, Figures};
 pub(crate) use dispatch::{Builder, Settled};
 use dispatch::{Dispatch, Offer};
+pub(crate) use refs::RefsCheck;
 pub(crate) use remembered::{Places, Remembered};
 pub(crate) use stage::{ACCOUNTS_MAX, Stage, is_suspicious};
 
@@ -96,6 +98,8 @@ pub(crate) struct Task {
     pub(crate) tags: Option<KnownTags>,
     /// The advisories in force, which may be about the inputs of the build.
     pub(crate) advisories: Arc<Vec<Notice>>,
+    /// Set if the release is compared again only after a change of its repository.
+    pub(crate) refs: Option<RefsCheck>,
 }
 
 /// All that a builder hands in for a job.

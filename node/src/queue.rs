@@ -28,7 +28,6 @@ use std::fs::{self, File, TryLockError};
 use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 
 use quorate_durable::{self as durable, Access, Draft, Flush};
 use quorate_engine::finding::Finding;
@@ -59,6 +58,10 @@ pub use triage::{Arrival, Triage};
 const JOB: Format = Format { name: "quorate-job", version: 4 };
 const STAGED: Format = Format { name: "quorate-staged", version: 1 };
 
+/// Why a package under `[[private]]` gets no job.
+pub const IS_PRIVATE: &str =
+    "it is listed under [[private]], and a node's attestations are public: check it with `quorate scan --rebuild` instead";
+
 /// Identifies a job: the SHA-256 of its package URL, a line feed, and its file name, which may be empty. Then a line feed and each
 /// thing that was ordered about the build: its name, `=` and its value, or only the value if it is a release to go without.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -68,7 +71,6 @@ pub struct JobId(Digest);
 #[derive(Clone, Debug)]
 pub struct Queue {
     dir: PathBuf,
-    is_full: Arc<AtomicBool>,
 }
 
 /// A job that is not done.
@@ -274,16 +276,7 @@ impl Queue {
         let dir = data_dir.join("queue");
         // Staged outcomes contain the digests of intermediates, which prove a build. Other users must not read them.
         durable::private_dir(&dir).map_err(|source| QueueError::Io { path: dir.clone(), source })?;
-        Ok(Self { dir, is_full: Arc::default() })
-    }
-
-    /// Tells the watches, which have clones of this queue, whether releases from change feeds must wait.
-    pub(crate) fn set_full(&self, is_full: bool) {
-        self.is_full.store(is_full, Ordering::Relaxed);
-    }
-
-    pub(crate) fn is_full(&self) -> bool {
-        self.is_full.load(Ordering::Relaxed)
+        Ok(Self { dir })
     }
 
     /// Adds a job durably, or moves it up if it is wanted more than before. A job that was given up, or that awaits its source, begins

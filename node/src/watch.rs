@@ -130,6 +130,11 @@ impl Watches {
         self.board.private().into_iter().map(unfollowed::in_private_registry).chain(self.left_out.clone()).collect()
     }
 
+    /// The registries in which the network's list is not followed, because they are private.
+    pub(crate) fn private_registries(&self) -> Vec<Kind> {
+        self.board.private().into_iter().collect()
+    }
+
     /// The repositories of actions whose watch fails or has stalled.
     pub(crate) fn failing_repositories(&self) -> Vec<(Purl, Failure)> {
         self.board.failing_repositories()

@@ -23,8 +23,8 @@ def report(what: str, figure: float, limit: int) -> bool:
     return figure <= limit
 
 
-def wait(what: str, is_done: Callable[[], object]) -> None:
-    until = time.monotonic() + PATIENCE_SECONDS
+def wait(what: str, is_done: Callable[[], object], seconds: float = PATIENCE_SECONDS) -> None:
+    until = time.monotonic() + seconds
     while time.monotonic() < until:
         try:
             if is_done():
@@ -51,10 +51,15 @@ class Network:
         wait("the coordinator", lambda: self.get("healthz"))
 
     def join(self, node: str, *more_options: str) -> subprocess.Popen[bytes]:
-        invitation = self.owner("invite", "--name", node).split()[-1]
+        self.set_up(node, "--join", self.owner("invite", "--name", node).split()[-1], *more_options)
+        return self.run_node(node)
+
+    def set_up(self, node: str, *more_options: str) -> None:
         options = ["--dir", node, "--first", "none", "--yes", "--git-mirror", f"https://github.com/={self.world.url}/{node}/git/{{name}}"]
-        self.run(node, "quorate-node", "setup", "--join", invitation, "--no-start", *options, *more_options)
+        self.run(node, "quorate-node", "setup", "--no-start", *options, *more_options)
         self.append(f"{node}/node.toml", '[build]\ntoolchains = "machine"')
+
+    def run_node(self, node: str) -> subprocess.Popen[bytes]:
         return self.start(node, "quorate-node", "run", "--config", f"{node}/node.toml")
 
     def variables(self, name: str) -> dict[str, str]:

@@ -65,7 +65,7 @@ const COORDINATOR_LAYERS: &[&[&str]] = &[
     &["metrics", "outbound", "rpc"],
     &["ingest"],
     &["verdicts"],
-    &["config"],
+    &["attendance", "config"],
     &["alerts", "members", "peers", "publishers"],
     &["backup"],
     &["serve"],

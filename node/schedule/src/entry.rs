@@ -4,19 +4,24 @@ use std::cmp::Reverse;
 
 use quorate_proto::{Digest, Timestamp};
 
-use crate::job::{BuildNeed, Comparison, Job, Lane, List, Pause};
+use crate::job::{BuildNeed, Comparison, Job, Lane, List, Pause, Role};
 use crate::pauses::{AGE_MAX, NEW, between};
 
 /// A job, with all that its places depend on.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Entry<Id> {
     pub(crate) job: Job<Id>,
+    pub(crate) role: Role,
+    /// Whether somebody has reported a mismatch for its file.
+    pub(crate) is_called: bool,
     /// The turn and the outcome of its latest comparison.
     pub(crate) compared: Option<(Timestamp, BuildNeed)>,
     /// How urgent its comparison is. `None` if it is compared only when a builder is free for it.
     pub(crate) urgency: Option<Urgency>,
-    /// Its place in the order that all operators share. It is computed once the job can be built.
-    pub(crate) rank: Option<u64>,
+    /// Its place in the node's secret order.
+    pub(crate) rank: u64,
+    /// When its build has given way to another one.
+    pub(crate) interrupted_at: Option<Timestamp>,
     /// Whether it was handed out, and has not come back.
     pub(crate) is_out: bool,
 }
@@ -34,12 +39,24 @@ pub(crate) enum Urgency {
     Background(Lane, Timestamp),
 }
 
-/// The order of builds.
+/// The order of builds. Up to `UnlistedFlagged` it is the same on every node, so that those builds add up to quorums.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Priority {
-    Flagged(Lane),
-    Listed(Lane),
-    Unchecked,
+    /// Class 1: a requested or listed release that is flagged.
+    Flagged,
+    /// Class 1: any other requested release.
+    Requested,
+    /// Class 2: a listed release of the last hour with unchecked changes, or a file with another operator's mismatch.
+    New,
+    /// Class 3: an older listed release with unchecked changes. A new list has thousands, which must not delay a new release.
+    Late,
+    /// Class 3: any other listed release.
+    Listed,
+    /// Class 4: an unlisted release that is flagged, or that has a volunteer's mismatch.
+    UnlistedFlagged,
+    /// Class 5: the sample of unlisted releases with unchecked changes.
+    Sample,
+    /// Class 6: any other unlisted release.
     Optional,
 }
 
@@ -48,6 +65,8 @@ pub(crate) enum Priority {
 pub(crate) enum Position {
     Since(Timestamp),
     Rank(u64),
+    /// A build that has given way goes last, because a very long one would otherwise begin again and again.
+    Interrupted(Timestamp),
 }
 
 /// The order in which a full list gives up its jobs: the least needed, and of those the oldest.
@@ -72,21 +91,57 @@ impl<Id> Entry<Id> {
         self.urgency.filter(|_| self.is_available())
     }
 
+    /// Returns how urgent its comparison is, or `None` if that waits until a builder is free for the job.
+    pub(crate) fn urgency_at(&self, now: Timestamp) -> Option<Urgency> {
+        if self.is_called && self.job.pause.is_none() {
+            return Some(Urgency::New(self.job.lane, Reverse(self.job.turn)));
+        }
+        Urgency::of(&self.job, now).filter(|_| !self.is_sampled_by_volunteer())
+    }
+
+    /// Returns the class of its build, or `None` if no builder waits for it.
+    pub(crate) fn priority(&self) -> Option<Priority> {
+        let Job { lane, turn, pause, released_at: date, .. } = self.job;
+        let need = self.need();
+        if self.is_sampled_by_volunteer() {
+            let is_built_by_voters = lane == Lane::Watched || need == Some(BuildNeed::Flagged);
+            return Some(if is_built_by_voters || need == Some(BuildNeed::Optional) { Priority::Optional } else { Priority::Sample });
+        }
+        let is_new = date.is_some() && between(released_at(&self.job), turn) < NEW;
+        Some(match (need, lane) {
+            (Some(BuildNeed::Flagged), Lane::Asked | Lane::Watched) => Priority::Flagged,
+            // A search rarely leads to a build, so no builder waits for it.
+            (None, _) if pause == Some(Pause::Source) || lane == Lane::Feed => return None,
+            (_, Lane::Asked) => Priority::Requested,
+            (_, Lane::Watched) if self.is_called || (is_new && need != Some(BuildNeed::Optional)) => Priority::New,
+            (Some(BuildNeed::UncheckedChanges), Lane::Watched) => Priority::Late,
+            (_, Lane::Watched) => Priority::Listed,
+            (_, Lane::Feed) if self.is_called || need == Some(BuildNeed::Flagged) => Priority::UnlistedFlagged,
+            (Some(BuildNeed::Optional), Lane::Feed) => Priority::Optional,
+            (_, Lane::Feed) => Priority::Sample,
+        })
+    }
+
     /// Also returns the type of package whose turn the build takes.
     pub(crate) fn place_among_builds(&self) -> Option<(Priority, &'static str, Position)> {
-        let Job { lane, kind, added, turn, pause, .. } = self.job;
-        let is_search = pause == Some(Pause::Source);
-        let priority = match (self.need(), lane) {
-            _ if !self.is_available() => return None,
-            (Some(BuildNeed::Flagged), _) => Priority::Flagged(lane),
-            // A search rarely leads to a build, so no builder waits for it.
-            (None, _) if is_search || lane == Lane::Feed => return None,
-            (_, Lane::Asked | Lane::Watched) => Priority::Listed(lane),
-            (Some(BuildNeed::Optional), Lane::Feed) => Priority::Optional,
-            (_, Lane::Feed) => Priority::Unchecked,
-        };
-        let since = Position::Since(if is_search { added } else { turn });
-        Some(if lane == Lane::Feed { (priority, "", Position::Rank(self.rank?)) } else { (priority, kind, since) })
+        let Job { kind, added, turn, pause, .. } = self.job;
+        let priority = self.priority().filter(|_| self.is_available())?;
+        let since = Position::Since(if pause == Some(Pause::Source) { added } else { turn });
+        Some(match self.interrupted_at {
+            _ if priority < Priority::UnlistedFlagged => (priority, kind, since),
+            Some(time) => (priority, "", Position::Interrupted(time)),
+            None if priority == Priority::UnlistedFlagged => (priority, "", since),
+            None => (priority, "", Position::Rank(self.rank)),
+        })
+    }
+
+    /// Returns since when a job of class 1 or 2 has waited for a builder.
+    pub(crate) fn pressing_since(&self) -> Option<Timestamp> {
+        self.place_among_builds().filter(|(priority, ..)| *priority <= Priority::New).map(|_| self.job.turn)
+    }
+
+    fn is_sampled_by_volunteer(&self) -> bool {
+        self.role == Role::Volunteer && self.job.lane != Lane::Asked
     }
 
     /// Returns since when a requested or listed package has waited for its first comparison, unless that waits for a builder by design.
@@ -105,12 +160,13 @@ impl<Id> Entry<Id> {
             Some(Pause::Standby) if !self.job.is_ready => List::Standby,
             Some(Pause::Standby) | None => return Some((List::Uncompared, (BuildNeed::Unknown, self.job.turn))),
         };
-        Some((list, (self.compared.map_or(BuildNeed::Unknown, |(_, need)| need), released_at(&self.job))))
+        let need = if self.is_called { BuildNeed::Flagged } else { self.compared.map_or(BuildNeed::Unknown, |(_, need)| need) };
+        Some((list, (need, released_at(&self.job))))
     }
 }
 
 impl Urgency {
-    pub(crate) fn of<Id>(job: &Job<Id>, now: Timestamp) -> Option<Self> {
+    fn of<Id>(job: &Job<Id>, now: Timestamp) -> Option<Self> {
         let age = between(released_at(job), now);
         let is_dated = job.released_at.is_some();
         let background = Self::Background(job.lane, job.turn);
@@ -136,8 +192,7 @@ pub(crate) fn released_at<Id>(job: &Job<Id>) -> Timestamp {
     job.released_at.map_or(job.added, |time| time.min(job.added))
 }
 
-pub(crate) fn rank(beacon: Option<Digest>, id: &[u8]) -> u64 {
-    let beacon = beacon.as_ref().map_or([0; 32].as_slice(), |beacon| beacon.as_bytes());
-    let digest = Digest::of(&[b"quorate-build-order/v1\0", beacon, id].concat());
+pub(crate) fn rank(secret: &[u8; 32], id: &[u8]) -> u64 {
+    let digest = Digest::of(&[secret, id].concat());
     u64::from_be_bytes(*digest.as_bytes().first_chunk().expect("a digest has 32 bytes"))
 }

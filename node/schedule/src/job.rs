@@ -26,6 +26,15 @@ pub struct Job<Id> {
     pub is_ready: bool,
 }
 
+/// A node's part in its network.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Role {
+    /// Its results are votes. It compares every release, and builds the watch list before its sample.
+    Voter,
+    /// Its results only call the voters, who build the watch list anyway. It compares only what it would build next.
+    Volunteer,
+}
+
 /// Who wants a job.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
@@ -78,7 +87,7 @@ pub enum BuildNeed {
 /// What a job from a change feed waits for. Each list has its own limit, so that none can crowd out another.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum List {
-    /// Its first comparison. At the limit the watch pauses, and no job is given up.
+    /// Its first comparison.
     Uncompared,
     /// Its build.
     Builds,
@@ -119,12 +128,12 @@ impl List {
         }
     }
 
-    /// Returns the most jobs that the list holds. npm has about 50,000 releases a day, so its git host may be down for two days.
+    /// Returns the most jobs that the list holds. npm has about 50,000 releases a day, so a node may be two days behind.
     pub const fn limit(self) -> usize {
         match self {
-            Self::Uncompared | Self::Builds | Self::Sourceless => 20_000,
+            Self::Builds | Self::Sourceless => 20_000,
             Self::Standby => 50_000,
-            Self::Failed => 100_000,
+            Self::Uncompared | Self::Failed => 100_000,
         }
     }
 }

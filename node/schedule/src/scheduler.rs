@@ -3,15 +3,18 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use quorate_proto::{Digest, Timestamp};
+use quorate_proto::Timestamp;
 
 use crate::entry::{Entry, Position, Priority, Urgency, Worth, rank, released_at};
-use crate::job::{BuildNeed, Job, Lane, List, Pause};
+use crate::job::{BuildNeed, Job, Lane, List, Pause, Role};
 use crate::pauses::{self, NEW, between};
 use crate::turns::Turns;
 
 /// The most comparisons that run in the background. A machine has four places.
 const BACKGROUND_MAX: usize = 3;
+
+/// How long a job of class 1 or 2 waits for the build of an unlisted release. Most builds end sooner, and stopping one wastes its work.
+const PATIENCE: Duration = Duration::from_mins(5);
 
 /// The order of a node's work. It stores nothing: after a restart, the queue [announces](Self::add) its jobs again.
 #[derive(Debug)]
@@ -22,13 +25,18 @@ pub struct Scheduler<Id> {
     lists: [BTreeSet<(Worth, Id)>; List::ALL.len()],
     /// The requested and listed packages that wait for their first comparison, the oldest first.
     listed_uncompared: BTreeSet<(Timestamp, Id)>,
+    /// The jobs of class 1 and 2 that wait for a builder, the oldest first.
+    pressing: BTreeSet<(Timestamp, Id)>,
     /// The comparisons that are running.
     running: BTreeMap<Id, Urgency>,
     /// The failed comparisons of listed packages, by the end of their pause.
     repeats: BTreeSet<(Timestamp, Id)>,
     /// The comparisons from before the restart whose jobs have not been announced.
     recalled: BTreeMap<Id, (Timestamp, BuildNeed)>,
-    beacon: Option<Digest>,
+    /// The jobs that were called before they were announced.
+    called_early: BTreeSet<Id>,
+    role: Role,
+    secret: [u8; 32],
 }
 
 /// The builders that ask for a job.
@@ -48,6 +56,8 @@ pub struct Load {
     pub uncompared: usize,
     /// The longest time that a job has waited for its first comparison.
     pub delay: Duration,
+    /// The longest time that a job of class 1 or 2 has waited for a builder.
+    pub build_delay: Duration,
 }
 
 impl Load {
@@ -56,44 +66,65 @@ impl Load {
         self.lengths[list as usize]
     }
 
-    /// Returns whether the watches must wait before they queue more releases.
-    pub const fn pauses_watch(&self) -> bool {
-        self.length(List::Uncompared) >= List::Uncompared.limit()
-    }
-
     /// Returns whether the node's operator should know.
     pub fn is_behind(&self) -> bool {
-        self.delay > NEW || self.length(List::Uncompared) >= List::Uncompared.limit() / 2
+        self.delay.max(self.build_delay) > NEW || self.uncompared >= List::Uncompared.limit() / 2
     }
 }
 
 impl<Id: Copy + Ord + AsRef<[u8]>> Scheduler<Id> {
+    /// `secret` orders the node's sample. It must be random, so that no uploader can choose a version that sorts late.
+    ///
     /// `signed` has the job, the turn and the outcome of each comparison from before the start, the oldest first.
-    pub fn new(signed: impl IntoIterator<Item = (Id, Timestamp, BuildNeed)>) -> Self {
+    pub fn new(role: Role, secret: [u8; 32], signed: impl IntoIterator<Item = (Id, Timestamp, BuildNeed)>) -> Self {
         Self {
             entries: BTreeMap::new(),
             comparisons: BTreeSet::new(),
             builds: BTreeMap::new(),
             lists: Default::default(),
             listed_uncompared: BTreeSet::new(),
+            pressing: BTreeSet::new(),
             running: BTreeMap::new(),
             repeats: BTreeSet::new(),
             recalled: signed.into_iter().map(|(id, turn, need)| (id, (turn, need))).collect(),
-            beacon: None,
+            called_early: BTreeSet::new(),
+            role,
+            secret,
         }
     }
 
     /// Takes in a job that is new, has changed, or has come back.
     pub fn add(&mut self, job: Job<Id>, now: Timestamp) {
         self.running.remove(&job.id);
-        let compared = self.take(job.id).and_then(|entry| entry.compared).or_else(|| self.recalled.remove(&job.id));
-        let entry = Entry { job, compared, urgency: None, rank: None, is_out: false };
-        self.put(Entry { urgency: Urgency::of(&job, now).filter(|_| entry.need().is_none()), ..entry });
+        let known = self.take(job.id).unwrap_or_else(|| Entry {
+            job,
+            role: self.role,
+            is_called: self.called_early.remove(&job.id),
+            compared: self.recalled.remove(&job.id),
+            urgency: None,
+            rank: rank(&self.secret, job.id.as_ref()),
+            interrupted_at: None,
+            is_out: false,
+        });
+        let entry = Entry { job, is_out: false, ..known };
+        self.put(Entry { urgency: entry.urgency_at(now).filter(|_| entry.need().is_none()), ..entry });
+    }
+
+    /// Moves a job up because somebody has reported a mismatch: a listed one into class 2, and an unlisted one into class 4.
+    pub fn call(&mut self, id: Id, now: Timestamp) {
+        if !self.entries.contains_key(&id) {
+            self.called_early.insert(id);
+        }
+        self.update(id, |entry| {
+            entry.is_called = true;
+            entry.urgency = entry.urgency_at(now).filter(|_| entry.need().is_none());
+        });
     }
 
     /// Forgets a job that is done or was given up.
     pub fn remove(&mut self, id: Id) {
         self.running.remove(&id);
+        self.called_early.remove(&id);
         self.take(id);
     }
 
@@ -103,21 +134,12 @@ impl<Id: Copy + Ord + AsRef<[u8]>> Scheduler<Id> {
         self.update(id, |entry| entry.is_out = false);
     }
 
-    /// Orders the builds by the network's current beacon, which an uploader cannot know a day ahead.
-    pub fn set_beacon(&mut self, beacon: Option<Digest>) {
-        if std::mem::replace(&mut self.beacon, beacon) != beacon {
-            for id in self.entries.keys().copied().collect::<Vec<_>>() {
-                self.update(id, |entry| entry.rank = None);
-            }
-        }
-    }
-
     /// Hands out the next job to compare.
     pub fn next_comparison(&mut self, now: Timestamp) -> Option<Id> {
         // No pause is that long, so the clock has been set back.
         let is_due = |(until, _): &(Timestamp, Id)| *until <= now || between(now, *until) > pauses::urgent(NEW);
         for (_, id) in self.repeats.extract_if(.., is_due).collect::<Vec<_>>() {
-            self.update(id, |entry| entry.urgency = entry.urgency.or_else(|| Urgency::of(&entry.job, now)));
+            self.update(id, |entry| entry.urgency = entry.urgency.or_else(|| entry.urgency_at(now)));
         }
         let &(urgency, id) = self.comparisons.first()?;
         if urgency.is_background() && self.running.values().filter(|other| other.is_background()).count() >= BACKGROUND_MAX {
@@ -150,7 +172,7 @@ impl<Id: Copy + Ord + AsRef<[u8]>> Scheduler<Id> {
         // Comparisons and builds share the processor, and a listed package must not lose its builder while it is compared.
         let has_comparison = self.comparisons.first().is_some_and(|(urgency, _)| !urgency.is_background());
         let awaited = self.running.values().filter(|urgency| **urgency == Urgency::Awaited).count();
-        if priority >= Priority::Unchecked && builders.can_compare && (has_comparison || awaited >= builders.free) {
+        if priority >= Priority::Sample && builders.can_compare && (has_comparison || awaited >= builders.free) {
             return None;
         }
         self.builds.get_mut(&priority)?.take();
@@ -163,27 +185,42 @@ impl<Id: Copy + Ord + AsRef<[u8]>> Scheduler<Id> {
         Some(self.hand_out(id))
     }
 
-    /// Returns whether a job's build may be stopped for that of a flagged release.
-    pub fn may_interrupt(&self, id: Id) -> bool {
-        let is_ordinary = |entry: &Entry<Id>| entry.need() != Some(BuildNeed::Flagged) && entry.job.pause != Some(Pause::Source);
-        self.entries.get(&id).is_some_and(|entry| entry.job.lane == Lane::Feed && is_ordinary(entry))
+    /// Returns whether a running build should stop, because a more urgent one has no builder. Only unlisted releases give way.
+    pub fn should_give_way(&self, id: Id, now: Timestamp) -> bool {
+        let Some(entry) = self.entries.get(&id) else { return false };
+        let Some(priority) = entry.priority().filter(|priority| *priority >= Priority::UnlistedFlagged) else { return false };
+        let waits = |priority| self.builds.get(&priority).is_some_and(|turns| turns.peek().is_some());
+        let is_ordinary = priority > Priority::UnlistedFlagged && entry.job.pause != Some(Pause::Source);
+        waits(Priority::Flagged) || self.build_delay(now) >= PATIENCE || (is_ordinary && waits(Priority::UnlistedFlagged))
+    }
+
+    /// Records that a build was stopped for a more urgent one. The job stays out until the queue announces it again.
+    pub fn gave_way(&mut self, id: Id, now: Timestamp) {
+        self.update(id, |entry| entry.interrupted_at = Some(now));
     }
 
     /// Returns the next job to give up, with the list that is too long.
     pub fn surplus(&self) -> Option<(Id, List)> {
-        let list = List::ALL.into_iter().find(|list| *list != List::Uncompared && self.lists[*list as usize].len() > list.limit())?;
+        let list = List::ALL.into_iter().find(|list| self.lists[*list as usize].len() > list.limit())?;
         self.lists[list as usize].first().map(|(_, id)| (*id, list))
     }
 
     /// Measures the backlog.
     pub fn load(&self, now: Timestamp) -> Load {
-        let of_feeds = &self.lists[List::Uncompared as usize];
+        let none = BTreeSet::new();
+        // A volunteer leaves most releases uncompared on purpose.
+        let of_feeds = if self.role == Role::Voter { &self.lists[List::Uncompared as usize] } else { &none };
         let oldest = [of_feeds.first().map(|((_, since), _)| *since), self.listed_uncompared.first().map(|(since, _)| *since)];
         Load {
             lengths: self.lists.each_ref().map(BTreeSet::len),
             uncompared: of_feeds.len() + self.listed_uncompared.len(),
             delay: between(oldest.into_iter().flatten().min().unwrap_or(now), now),
+            build_delay: self.build_delay(now),
         }
+    }
+
+    fn build_delay(&self, now: Timestamp) -> Duration {
+        self.pressing.first().map_or(Duration::ZERO, |(since, _)| between(*since, now))
     }
 
     /// Counts the jobs in memory.
@@ -203,11 +240,8 @@ impl<Id: Copy + Ord + AsRef<[u8]>> Scheduler<Id> {
         }
     }
 
-    fn put(&mut self, mut entry: Entry<Id>) {
+    fn put(&mut self, entry: Entry<Id>) {
         let id = entry.job.id;
-        if entry.is_available() && entry.need().is_some() {
-            entry.rank.get_or_insert_with(|| rank(self.beacon, id.as_ref()));
-        }
         self.comparisons.extend(entry.place_among_comparisons().map(|urgency| (urgency, id)));
         if let Some((priority, kind, position)) = entry.place_among_builds() {
             self.builds.entry(priority).or_default().insert(kind, (position, id));
@@ -216,6 +250,7 @@ impl<Id: Copy + Ord + AsRef<[u8]>> Scheduler<Id> {
             self.lists[list as usize].insert((worth, id));
         }
         self.listed_uncompared.extend(entry.listed_and_uncompared_since().map(|since| (since, id)));
+        self.pressing.extend(entry.pressing_since().map(|since| (since, id)));
         self.entries.insert(id, entry);
     }
 
@@ -231,6 +266,7 @@ impl<Id: Copy + Ord + AsRef<[u8]>> Scheduler<Id> {
             self.lists[list as usize].remove(&(worth, id));
         }
         self.listed_uncompared.remove(&(entry.job.turn, id));
+        self.pressing.remove(&(entry.job.turn, id));
         Some(entry)
     }
 }

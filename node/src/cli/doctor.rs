@@ -10,7 +10,7 @@ use std::time::{Duration, SystemTime};
 
 use anyhow::Context as _;
 use quorate_engine::doctor::{self, DoctorConfig, Finding, Weight};
-use quorate_node::config::{Config, SourceConfig, WatchConfig};
+use quorate_node::config::{Config, Participation, SourceConfig, WatchConfig};
 use quorate_node::daemon::expiry;
 use quorate_node::network::{Known, Vetted};
 use quorate_node::watch;
@@ -114,6 +114,31 @@ fn share(config: &Config, known: &Known) -> Option<String> {
     Some(format!("; shared out: about {} of {} operators build a release", roster.crew, roster.order.len()))
 }
 
+/// Says whose rebuild requests the node accepts, and how many. A volunteer and a node without a coordinator get none.
+fn requests(config: &Config, participation: Participation) -> Option<Finding> {
+    config.coordinator.submit.as_ref().filter(|_| !participation.is_volunteer)?;
+    let signers = if participation.follows_requests { "its own and the network's policy" } else { "its own policy" };
+    Some(Finding {
+        need: "requests",
+        weight: Weight::Optional,
+        found: Ok(format!("up to {} builds a day, for the signers in {signers}", config.coordinator.orders_per_day)),
+        install: None,
+        why: "responders ask for rebuilds during an incident",
+    })
+}
+
+/// Returns a finding if the node clones from GitHub without a token, or if a token's file cannot be used.
+async fn token(config: &Config) -> Option<Finding> {
+    const LACKING: &str = "the node has no token for GitHub: create one without any permission at \
+        https://github.com/settings/personal-access-tokens/new, save it in a file, and set `source.git_tokens = [\"github.com=FILE\"]`";
+    let problem = match config.forges() {
+        Ok(forges) => forges.lacks_github_token(&config.engine().ok()?.git).await.then(|| LACKING.to_owned())?,
+        Err(error) => error.to_string(),
+    };
+    let why = "GitHub refuses some anonymous downloads, and their releases then wait";
+    Some(Finding { need: "git token", weight: Weight::Optional, found: Err(problem), install: None, why })
+}
+
 fn unfollowed(problem: String) -> Finding {
     Finding { need: "watch list", weight: Weight::Optional, found: Err(problem), install: None, why: "names the packages to rebuild" }
 }
@@ -138,6 +163,8 @@ async fn patient(args: Args) -> anyhow::Result<Patient> {
         let mut work: Vec<_> = [work(&config, &known)].into_iter().chain(vetted.refusals.into_iter().map(refused)).collect();
         let places = config.watch_places_with(&vetted.list.debian)?;
         work.extend(watch::unfollowed::before_start(&vetted.list, &places).await.into_iter().map(unfollowed));
+        work.extend(requests(&config, Participation::load(&path)?));
+        work.extend(token(&config).await);
         let machine = (config.build.jobs > 0).then_some(DoctorConfig { sandbox: config.sandbox, python: config.build.python });
         return Ok(Patient {
             machine,

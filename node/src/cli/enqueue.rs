@@ -6,8 +6,9 @@ use std::process::ExitCode;
 use anyhow::Context as _;
 use quorate_engine::pipeline::Job;
 use quorate_lockfile::selector::parse_selector;
-use quorate_node::queue::{Enqueued, Lane};
+use quorate_node::queue::{Enqueued, IS_PRIVATE, Lane};
 use quorate_proto::{FileName, Purl};
+use quorate_registries::private;
 use serde_json::json;
 
 use super::Format;
@@ -30,6 +31,12 @@ pub(crate) struct Args {
 
 pub(crate) fn run(args: Args) -> anyhow::Result<ExitCode> {
     let queue = super::queue::open(&args.data.path()?)?;
+    // Without its configuration, the command does not know the node's private names. The node then rejects the job itself.
+    if let Ok(config) = args.data.config()
+        && super::company::obey(&config).is_ok()
+    {
+        anyhow::ensure!(!private::covers(&args.package), "cannot queue {}, because {IS_PRIVATE}", args.package);
+    }
     let job = Job { file: args.artifact, ..Job::of(args.package) }.with_chosen_file()?;
     let job = &without_secret(&job);
     let (id, enqueued) = queue.enqueue(job, Lane::Asked).context("adding the job")?;

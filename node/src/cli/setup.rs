@@ -4,16 +4,16 @@
 //! a node that has one is complete.
 
 mod allowed;
+mod choices;
 mod files;
 mod first;
 mod join;
-mod npm_feed;
 pub(super) mod places;
 mod registries;
 mod service;
 
 use std::fs;
-use std::io::{self, IsTerminal as _};
+use std::io;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::{ExitCode, Stdio};
@@ -22,25 +22,33 @@ use std::str::FromStr;
 use anyhow::{Context as _, bail, ensure};
 use quorate_engine::resolve::git::Mirror;
 use quorate_manual::say;
-use quorate_node::config::Config;
+use quorate_node::config::{Config, Participation};
 use quorate_node::daemon::expiry;
 use quorate_node::network::{self, Known};
+use quorate_node::queue::IS_PRIVATE;
 use quorate_node::{feed, key};
 use quorate_projects::settings::ProjectState;
-use quorate_proto::invitation::{Invitation, Joined, enrolment, is_plain_name};
+use quorate_proto::invitation::{Invitation, Joined, enrolment};
 use quorate_proto::{NodeId, OperatorId, PackageType, Purl};
 use quorate_registries::Http;
 use quorate_registries::http::authorities;
 use quorate_registries::maven::FOLLOW_WARNING;
+use quorate_registries::npm::change_feed;
 use quorate_scan::settings::sources::Stated;
 use quorate_tally::Policy;
 use url::Url;
 
 use super::{FAILED, company, operator, print};
 use allowed::Allowed;
+use choices::{Choices, ask};
 use files::Wishes;
 use join::JoinError;
 use places::{Owner, Places, RootKey};
+
+/// A volunteer's certificates last for a year, because a stolen key of one that has no vote can do little harm.
+const VOLUNTEER_DAYS: u32 = 365;
+
+const TOKEN_FILE: &str = "github.token";
 
 #[derive(clap::Args)]
 pub(crate) struct Args {
@@ -50,10 +58,16 @@ pub(crate) struct Args {
     /// The invitation token that `quorate-coordinator invite` printed
     #[arg(long, value_name = "INVITATION")]
     join: Option<String>,
+    /// Help the network at this URL as a volunteer, which needs no invitation and has no vote
+    #[arg(long, value_name = "URL", conflicts_with = "join", value_parser = coordinator_address)]
+    volunteer: Option<String>,
+    /// Accept rebuild requests from the signers in the network's policy, also from those who are added later
+    #[arg(long)]
+    follow_requests: bool,
     /// A package to rebuild whenever it is released, such as `pkg:pypi/click`; can be repeated
     #[arg(long, value_name = "PURL", value_parser = quorate_lockfile::selector::parse_selector)]
     watch: Vec<Purl>,
-    /// Registries that the network may ask this node to watch in full [default: none]
+    /// Registries that the network may ask this node to watch in full [default: none, or pypi,npm,cargo,golang for a volunteer]
     ///
     /// Give `all`, or a list such as `pypi,npm`.
     #[arg(long, value_name = "TYPES")]
@@ -101,13 +115,13 @@ impl FromStr for First {
 pub(crate) async fn run(args: Args) -> anyhow::Result<ExitCode> {
     // An error of clap would repeat the secret.
     let invitation = args.join.as_deref().map(parse_invitation).transpose()?;
-    let feed = args.npm_feed.as_deref().map(npm_feed::parse).transpose()?;
+    let feed = args.npm_feed.as_deref().map(change_feed::parse).transpose()?;
     let places = Places::choose(args.dir.as_deref())?;
     let path = places.config();
     if path.exists() {
-        keep(&places, invitation.as_ref(), args.allow_registries.as_ref(), feed.as_ref())?;
+        keep(&places, invitation.map(|invitation| invitation.address).or_else(|| args.volunteer.clone()), &args, feed.as_ref())?;
     } else {
-        make(&places, &args, invitation, feed).await?;
+        make(&places, &args, invitation).await?;
     }
     let is_ready = examine(&places)?;
     if args.no_start {
@@ -118,7 +132,8 @@ pub(crate) async fn run(args: Args) -> anyhow::Result<ExitCode> {
     let config = Config::load(&path).context("loading the configuration")?;
     let foreground = if service::is_running(&config.data_dir) { None } else { service::start(&places)? };
     let first = async {
-        let Some(package) = &args.first.0 else { return Ok(ExitCode::SUCCESS) };
+        // A volunteer casts no vote that could be shown.
+        let Some(package) = args.first.0.as_ref().filter(|_| args.volunteer.is_none()) else { return Ok(ExitCode::SUCCESS) };
         Ok(if first::vote(&places, &config, package).await? { ExitCode::SUCCESS } else { ExitCode::from(FAILED) })
     };
     let Some(node) = foreground else { return first.await };
@@ -132,24 +147,30 @@ pub(crate) async fn run(args: Args) -> anyhow::Result<ExitCode> {
 }
 
 /// Says that a node is there already. Refuses to put it into another network, or to change its registries or its npm feed.
-fn keep(places: &Places, invitation: Option<&Invitation>, allowed: Option<&Allowed>, feed: Option<&Url>) -> anyhow::Result<()> {
+fn keep(places: &Places, coordinator: Option<String>, args: &Args, feed: Option<&Url>) -> anyhow::Result<()> {
     let path = places.config();
     let config = Config::load(&path).context("loading the configuration")?;
-    if let Some(invitation) = invitation
-        && config.coordinator.submit.as_ref() != Some(&invitation.address)
-    {
+    if coordinator.is_some_and(|address| config.coordinator.submit != Some(address)) {
         bail!(
             "`{}` is there already, and not in this network: stop the node, move this file and `policy.toml` away, and run this command \
              again. Keys and results stay. Or pass --dir DIR for a new node",
             path.display()
         );
     }
-    if let Some(allowed) = allowed.filter(|allowed| **allowed != Allowed::of(config.watch.network_registries.clone())) {
+    if args.follow_requests && !Participation::load(&path)?.follows_requests {
+        bail!(
+            "`{}` is there already: write `follow_requests = true` into its section `[coordinator]`, and restart the node",
+            path.display()
+        );
+    }
+    if let Some(allowed) =
+        args.allow_registries.as_ref().filter(|allowed| **allowed != Allowed::of(config.watch.network_registries.clone()))
+    {
         bail!("`{}` is there already: write `{}` into its section `[watch]`, and restart the node", path.display(), allowed.setting());
     }
     let stored = config.watch.npm.changes_url.and_then(|text| text.parse::<Url>().ok());
     if let Some(feed) = feed.filter(|feed| stored.as_ref() != Some(*feed)) {
-        let setting = npm_feed::setting(feed);
+        let setting = files::npm_feed_setting(feed);
         bail!("`{}` is there already: write `{setting}` into its section `[watch.npm]`, and restart the node", path.display());
     }
     say!("`{}` is there already, and stays as it is", path.display());
@@ -157,35 +178,28 @@ fn keep(places: &Places, invitation: Option<&Invitation>, allowed: Option<&Allow
 }
 
 /// Makes all files of a node.
-async fn make(places: &Places, args: &Args, invitation: Option<Invitation>, feed: Option<Url>) -> anyhow::Result<()> {
+async fn make(places: &Places, args: &Args, invitation: Option<Invitation>) -> anyhow::Result<()> {
     ensure!(!service::is_running(&places.data), "a node still runs in `{}`: stop it first", places.data.display());
     let stated = Stated::read(ProjectState::WorkingTree)?;
     if let Some(package) = args.watch.iter().find(|package| stated.company.private.covers(package)) {
-        bail!(
-            "{package} is listed under [[private]], and a node's attestations are public: check it with `quorate scan --rebuild` instead"
-        );
+        bail!("cannot watch {package}, because {IS_PRIVATE}");
     }
-    let may_ask = !args.yes && io::stdin().is_terminal();
-    let invitation = match invitation {
-        None if may_ask => {
-            ask("Invitation to a network, or nothing for a node of your own:")?.as_deref().map(parse_invitation).transpose()?
-        }
-        given => given,
-    };
-    let policy_file = places.settings.join("policy.toml");
-    invitation.as_ref().map_or(Ok(()), |invitation| refuse_other_policy(&policy_file, invitation))?;
     let trusted = match &args.authorities {
         Some(path) => authorities::read(path).with_context(|| format!("reading `{}`", path.display()))?,
         // The service does not have this user's environment.
         None => authorities::of_clients().to_vec(),
     };
     authorities::trust(&trusted);
-    let name = name(places, args, invitation.as_ref(), may_ask)?;
-    let allowed = allowed(args, invitation.as_ref(), may_ask)?;
-    let feed = match feed {
-        None if may_ask && may_watch_npm(args, invitation.as_ref(), &allowed) => ask_for_npm_feed()?,
-        given => given,
+    let invitation = match (invitation, &args.volunteer) {
+        (_, Some(address)) => Some(join::open_invitation(address).await?),
+        (None, None) if args.may_ask() => {
+            ask("Invitation to a network, or nothing for a node of your own:")?.as_deref().map(parse_invitation).transpose()?
+        }
+        (given, None) => given,
     };
+    let policy_file = places.settings.join("policy.toml");
+    invitation.as_ref().map_or(Ok(()), |invitation| refuse_other_policy(&policy_file, invitation))?;
+    let Choices { name, allowed, follows_requests, npm_feed, github_token } = Choices::make(places, args, invitation.as_ref(), &stated)?;
     let root = root_key(places, &name)?;
     let joined = match &invitation {
         Some(invitation) => Some(join(invitation, &name, &root).await?),
@@ -193,7 +207,7 @@ async fn make(places: &Places, args: &Args, invitation: Option<Invitation>, feed
     };
     places.make_folders()?;
     let node = node_key(places)?;
-    certify(places, &root, node)?;
+    certify(places, &root, node, if args.volunteer.is_some() { VOLUNTEER_DAYS } else { operator::CERTIFICATE_DAYS_MAX })?;
     let network = invitation.as_ref().zip(joined.as_ref());
     let operator = root.key.operator_id();
     let policy = match network {
@@ -208,24 +222,31 @@ async fn make(places: &Places, args: &Args, invitation: Option<Invitation>, feed
     authorities.map_or(Ok(()), |name| places.write_missing(&places.settings.join(name), &trusted, Owner::Caller))?;
     let registries = registries::to_store(&stated.company.registries, places.service.is_some()).await;
     keep_company(places, &stated)?;
+    github_token.as_ref().map_or(Ok(()), |token| places.write_secret(&places.settings.join(TOKEN_FILE), token.as_bytes()))?;
     let wishes = Wishes {
         coordinator: network,
+        is_volunteer: args.volunteer.is_some(),
+        follows_requests,
         watch: &args.watch,
-        allowed: allowed.clone(),
-        npm_feed: feed.as_ref(),
+        allowed,
+        npm_feed: npm_feed.as_ref(),
         mirrors: &args.git_mirror.iter().map(with_absolute_directory).collect::<io::Result<Vec<_>>>()?,
         git_hosts: stated.company.git.hosts.clone(),
-        git_tokens: stated.tokens.iter().map(ToString::to_string).collect(),
+        git_tokens: stated.tokens.iter().map(ToString::to_string).chain(github_token.map(|_| format!("github.com={TOKEN_FILE}"))).collect(),
         registries: &registries,
         authorities,
         monitoring: args.monitoring,
     };
     let configuration = files::configuration(places, &wishes);
     places.write_missing(&places.config(), configuration.as_bytes(), Owner::Caller)?;
-    report_membership(invitation.as_ref(), &name, operator, &allowed)?;
+    report_membership(&wishes, &name, operator)?;
     say!("node      {node}, configured by {}", places.config().display());
     say!("root key  {}", root.path.display());
-    say!("          It votes for you. Move it to a place that stays offline: you need it once a month, to renew.");
+    if wishes.is_volunteer {
+        say!("          It identifies you. Keep it safe: you need it once a year, to renew.");
+    } else {
+        say!("          It votes for you. Move it to a place that stays offline: you need it once a month, to renew.");
+    }
     Ok(())
 }
 
@@ -264,9 +285,14 @@ fn with_absolute_directory(mirror: &Mirror) -> io::Result<Mirror> {
 }
 
 /// Says which network the node is in, and what that network may ask of it.
-fn report_membership(invitation: Option<&Invitation>, name: &str, operator: OperatorId, allowed: &Allowed) -> anyhow::Result<()> {
-    if let Some(invitation) = invitation {
+fn report_membership(wishes: &Wishes<'_>, name: &str, operator: OperatorId) -> anyhow::Result<()> {
+    let allowed = &wishes.allowed;
+    if let Some((invitation, _)) = wishes.coordinator {
         say!("joined {} as `{name}`", invitation.address);
+        if wishes.is_volunteer {
+            say!("you are a volunteer: the node has no vote, and its mismatches call the operators who do. Your results appear at");
+            say!("{}/operators. `[limits]` in the configuration keeps it to half of the time and 20 GiB a day", invitation.address);
+        }
         say!("{}", allowed.summary());
     } else {
         say!("this node is in no network yet. Whoever wants to count its results adds these lines to a policy:");
@@ -276,15 +302,6 @@ fn report_membership(invitation: Option<&Invitation>, name: &str, operator: Oper
         say!("warning: {FOLLOW_WARNING}");
     }
     Ok(())
-}
-
-/// Whether npm's change feed may be of use. A node without a network has nobody else to name it.
-fn may_watch_npm(args: &Args, invitation: Option<&Invitation>, allowed: &Allowed) -> bool {
-    invitation.is_none() || allowed.has(PackageType::Npm) || args.watch.iter().any(|package| package.kind() == Some(PackageType::Npm))
-}
-
-fn ask_for_npm_feed() -> anyhow::Result<Option<Url>> {
-    ask(npm_feed::QUESTION)?.as_deref().map(npm_feed::parse).transpose()
 }
 
 /// Stores the network's watch list, so that `doctor` knows it before the first start.
@@ -297,28 +314,6 @@ async fn learn_network(places: &Places, coordinator: &str, policy: &str) -> anyh
         places.write_missing(&network::path(&places.data), &known.to_file(), Owner::Node)?;
     }
     Ok(())
-}
-
-/// The operator's name: as given, as invited, as at the first attempt, or as the person answers.
-fn name(places: &Places, args: &Args, invitation: Option<&Invitation>, may_ask: bool) -> anyhow::Result<String> {
-    let known = args.name.clone().or_else(|| invitation?.name.clone());
-    let name = match (known, places.names().as_slice()) {
-        (Some(name), _) => name,
-        (None, [name]) => name.clone(),
-        (None, _) if may_ask => ask("Your name in policies, such as that of your organisation:")?.unwrap_or_default(),
-        (None, _) => bail!("the operator has no name: pass --name NAME"),
-    };
-    ensure!(is_plain_name(&name), "name `{name}`: expected 1 to 64 letters, digits, `-`, `_` and `.`");
-    Ok(name)
-}
-
-/// The registries that a network may follow whole: as given, as the person who joins one answers, or none.
-fn allowed(args: &Args, invitation: Option<&Invitation>, may_ask: bool) -> anyhow::Result<Allowed> {
-    match &args.allow_registries {
-        Some(given) => Ok(given.clone()),
-        None if may_ask && invitation.is_some() => ask(allowed::QUESTION)?.unwrap_or_default().parse().map_err(anyhow::Error::msg),
-        None => Ok(Allowed::default()),
-    }
 }
 
 /// The operator's root key. Makes it for a new node only: a coordinator must not enrol an operator who has not certified this node.
@@ -356,8 +351,8 @@ fn node_key(places: &Places) -> anyhow::Result<NodeId> {
     Ok(key::load(&path).context("loading the node's key")?.node_id())
 }
 
-fn certify(places: &Places, root: &RootKey, node: NodeId) -> anyhow::Result<()> {
-    let (certificate, _) = operator::certificate(&root.key, node, operator::CERTIFICATE_DAYS_MAX)?;
+fn certify(places: &Places, root: &RootKey, node: NodeId, days: u32) -> anyhow::Result<()> {
+    let (certificate, _) = operator::certificate(&root.key, node, days)?;
     places.write_missing(&places.data.join("certificate.json"), &certificate, Owner::Node)
 }
 
@@ -371,12 +366,11 @@ fn examine(places: &Places) -> anyhow::Result<bool> {
     Ok(examined.status.success())
 }
 
-/// Asks a question. Returns `None` for an empty answer.
-fn ask(question: &str) -> anyhow::Result<Option<String>> {
-    eprint!("{question} ");
-    let mut answer = String::new();
-    io::stdin().read_line(&mut answer).context("reading the answer")?;
-    Ok(Some(answer.trim().to_owned()).filter(|answer| !answer.is_empty()))
+/// Checks the address of a coordinator, and removes a slash at its end.
+fn coordinator_address(text: &str) -> Result<String, &'static str> {
+    let url = text.trim().parse::<Url>().ok().filter(|url| matches!(url.scheme(), "http" | "https") && url.query().is_none());
+    let url = url.filter(|url| url.fragment().is_none()).ok_or("expected the URL of a coordinator, such as https://quorate.example")?;
+    Ok(url.as_str().trim_end_matches('/').to_owned())
 }
 
 /// Parses an invitation. One that comes from `"$(cat FILE)"` may begin with the file's byte order mark.

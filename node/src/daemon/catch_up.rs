@@ -1,8 +1,11 @@
-//! Queues the releases that the network judged before this node's operator joined, those with an accusation first. Then follows
-//! the verdicts that stay `pending`: others may vote later on a release that appeared before this node began to watch.
+//! Queues the releases that the network judged before this node's operator joined, those with an accusation first. Then follows the
+//! [`calls`] of other operators and of volunteers.
 //!
-//! The coordinator's list of verdicts is not signed. It only chooses among the releases that the signed watch list lets this node build.
+//! The coordinator's list of verdicts is not signed. It only chooses among the releases that the node follows anyway.
 //! `docs/spec/network.md`, section "Catching up".
+
+mod calls;
+mod followed;
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -12,19 +15,24 @@ use std::time::Duration;
 use quorate_engine::pipeline::Job;
 use quorate_proto::format::Format;
 use quorate_proto::network::WatchList;
-use quorate_proto::{ArtifactId, OperatorId, Purl};
+use quorate_proto::node_report::sample::Call;
+use quorate_proto::{ArtifactId, OperatorId, Timestamp};
 use quorate_registries::Http;
 use quorate_registries::cache::Currency;
-use quorate_tally::{Flag, State};
+use quorate_tally::Flag;
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use tokio::sync::watch;
+use tokio::sync::{mpsc, watch};
 
-use super::share::name_of;
+use self::calls::Calls;
+use self::followed::{Followed, Interest};
+use super::figures::Results;
+use super::work::now;
 use crate::feed::Feeds;
 use crate::network::Known;
-use crate::queue::{Lane, Queue};
+use crate::queue::{JobId, Lane, Queue};
 use crate::stored::{self, StoredError};
-use crate::watch::settings::{Kind, WatchConfig};
+use crate::watch::settings::Kind;
 use crate::watch::source::{Places, follows_network};
 
 const FORMAT: Format = Format { name: "quorate-catch-up", version: 1 };
@@ -32,17 +40,13 @@ const FORMAT: Format = Format { name: "quorate-catch-up", version: 1 };
 /// Most files that are queued after a join: about eight hours of building.
 const FILES_MAX: usize = 1_000;
 
-/// The verdicts in a page, and the most pages that are read of each list.
+/// The verdicts in a page, and the most pages that are read of each list after a join.
 const PAGE_VERDICTS: usize = 500;
 const PAGES_MAX: usize = 10;
 const PAGE_BYTES_MAX: u64 = 16 << 20;
 
-/// The pause after a failure. A coordinator restarts for each join, so failures are usual.
-const RETRY_AFTER: Duration = Duration::from_secs(10);
-
-/// How often the newest verdicts are read afterwards, and how many are in a page.
+/// How often the newest verdicts are read.
 const FOLLOW_EVERY: Duration = Duration::from_secs(15);
-const FOLLOWED_PAGE_VERDICTS: usize = 50;
 
 /// The task that catches up.
 pub(super) struct CatchUp {
@@ -52,6 +56,9 @@ pub(super) struct CatchUp {
     pub(super) data_dir: PathBuf,
     pub(super) queue: Queue,
     pub(super) feeds: Feeds,
+    pub(super) results: Results,
+    /// Tells the scheduler which jobs were called.
+    pub(super) called: mpsc::UnboundedSender<JobId>,
 }
 
 /// The file `catch-up.json`: the join after which the releases were queued.
@@ -73,116 +80,164 @@ struct Row {
     artifact: ArtifactId,
     state: String,
     log_index: u64,
+    time_verified: Timestamp,
     #[serde(default)]
     flags: Vec<String>,
     #[serde(default)]
     differ: usize,
-    /// Whether it is from the list of verdicts that need attention.
-    #[serde(skip)]
-    needs_attention: bool,
 }
 
-/// The part of the watch list that this node follows.
-struct Followed<'w> {
-    watch: &'w WatchConfig,
-    /// Packages by [`name_of`], each with its version if the list pins one.
-    entries: BTreeSet<(String, Option<String>)>,
-    whole: BTreeSet<Kind>,
+/// A file that others have rebuilt.
+struct Wanted {
+    artifact: ArtifactId,
+    reason: Reason,
 }
 
-/// Reads `catch-up.json`. A damaged file counts as missing, but one of a newer release is an error.
-fn read_done(path: &Path) -> Result<Option<Done>, StoredError> {
-    fs::read(path).map_or(Ok(None), |json| stored::decode(FORMAT, path, &json))
+/// Why a file is queued, from the most to the least urgent reason.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Reason {
+    /// An operator has voted against it.
+    Mismatch,
+    /// A volunteer has reported a mismatch.
+    VolunteerMismatch,
+    /// It has a verdict without this node's vote.
+    Vote,
+}
+
+/// Reads one of the task's files. A damaged file counts as missing, but one of a newer release is an error.
+fn read<T: DeserializeOwned>(format: Format, path: &Path) -> Result<Option<T>, StoredError> {
+    fs::read(path).map_or(Ok(None), |json| stored::decode(format, path, &json))
+}
+
+/// A file that the task reads once, and then only writes.
+struct Progress<T> {
+    format: Format,
+    /// `None` if a newer release has written the file.
+    path: Option<PathBuf>,
+    value: Option<T>,
+}
+
+impl<T: DeserializeOwned + Serialize + PartialEq> Progress<T> {
+    fn open(format: Format, path: PathBuf) -> Self {
+        let read = read(format, &path).inspect_err(|error| {
+            tracing::error!(
+                error = error as &dyn std::error::Error,
+                "the file is left as it is, and the node reads earlier verdicts again"
+            );
+        });
+        Self { format, path: read.is_ok().then_some(path), value: read.ok().flatten() }
+    }
+
+    fn set(&mut self, value: T) {
+        if let Some(path) = self.path.as_ref().filter(|_| self.value.as_ref() != Some(&value))
+            && let Err(error) = quorate_durable::replace(path, &stored::encode(self.format, &value))
+        {
+            tracing::warn!(%error, "cannot write `{}`: after a restart the node reads earlier verdicts again", path.display());
+        }
+        self.value = Some(value);
+    }
+}
+
+impl Row {
+    /// Returns `None` for a canary test.
+    fn wanted(self, needs_attention: bool) -> Option<Wanted> {
+        let reason = if needs_attention || self.differ > 0 { Reason::Mismatch } else { Reason::Vote };
+        self.flags.iter().all(|flag| flag != Flag::Drill.name()).then_some(Wanted { artifact: self.artifact, reason })
+    }
+}
+
+impl Wanted {
+    fn job(&self) -> Job {
+        Job { file: Some(self.artifact.slot.file.clone()), ..Job::of(self.artifact.slot.package.clone()) }
+    }
 }
 
 impl CatchUp {
-    /// Catches up once per join of the operator. Ends when the node no longer follows its network.
-    pub(super) async fn run(self, mut news: watch::Receiver<Known>) {
+    /// Catches up once per join of the operator, and follows calls for as long as the node runs.
+    pub(super) async fn run(self, mut news: watch::Receiver<Known>, mut of_volunteers: mpsc::UnboundedReceiver<Vec<Call>>) {
         let Ok(http) = Http::new().inspect_err(|error| tracing::error!(%error, "the node does not catch up")) else { return };
-        let path = self.data_dir.join("catch-up.json");
-        let read = read_done(&path).inspect_err(|error| {
-            tracing::error!(
-                error = error as &dyn std::error::Error,
-                "the file is left as it is, and the node looks for earlier releases again"
-            );
-        });
-        let may_write = read.is_ok();
-        let mut done = read.ok().flatten();
-        let mut followed_to = 0;
+        let mut done = Progress::open(FORMAT, self.data_dir.join("catch-up.json"));
+        let mut calls = Calls::open(&self.data_dir);
         loop {
-            let due = self.due(&news.borrow_and_update());
-            if let Some((join, list)) = due.clone().filter(|(join, _)| done != Some(*join)) {
-                if let Err(error) = self.queue_all(&http, &list).await {
-                    tracing::warn!("earlier releases of the network cannot be queued yet; trying again soon: {error:#}");
-                    tokio::time::sleep(RETRY_AFTER).await;
-                    continue;
-                }
-                done = Some(join);
-                if may_write && let Err(error) = quorate_durable::replace(&path, &stored::encode(FORMAT, &join)) {
-                    tracing::warn!(%error, "cannot write `{}`: after a restart the node looks for earlier releases again", path.display());
+            let known = news.borrow_and_update().clone();
+            // A policy that was written by hand may name no log, and then the node knows neither the members nor a list.
+            let is_member = known.members().is_none_or(|policy| policy.enrolled().contains(&self.operator));
+            let list = known.list().cloned().unwrap_or_default();
+            if let Some(join) = self.join(&known).filter(|join| done.value != Some(*join)) {
+                match self.queue_all(&http, &list, &mut calls).await {
+                    Ok(()) => done.set(join),
+                    Err(error) => tracing::warn!("earlier releases of the network cannot be queued yet; trying again soon: {error:#}"),
                 }
             }
-            if let Some((_, list)) = due {
-                match self.queue_pending(&http, &list, followed_to).await {
-                    Ok(index) => followed_to = index,
-                    // The task that submits results reports a coordinator that does not answer.
-                    Err(error) => tracing::debug!("no news of pending releases: {error:#}"),
-                }
+            if is_member && let Err(error) = self.follow_verdicts(&http, &list, &mut calls).await {
+                // The task that submits results reports a coordinator that does not answer.
+                tracing::debug!("no news of pending releases: {error:#}");
             }
-            if let Ok(Err(_)) = tokio::time::timeout(FOLLOW_EVERY, news.changed()).await {
-                return;
+            tokio::select! {
+                () = tokio::time::sleep(FOLLOW_EVERY) => {}
+                Ok(()) = news.changed() => {}
+                Some(new) = of_volunteers.recv() => self.follow_volunteers(new, &list, &mut calls).await,
             }
         }
     }
 
-    fn due(&self, known: &Known) -> Option<(Done, WatchList)> {
+    /// Returns the operator's join, once the node knows the watch list.
+    fn join(&self, known: &Known) -> Option<Done> {
         let since = known.members()?.voters().iter().find(|voter| voter.operator == self.operator)?.since()?;
-        Some((Done { since }, known.list()?.clone()))
+        known.list().map(|_| Done { since })
     }
 
-    async fn queue_all(&self, http: &Http, list: &WatchList) -> anyhow::Result<()> {
-        let mut rows = self.rows(http, "attention=true").await?;
-        for row in &mut rows {
-            row.needs_attention = true;
+    async fn queue_all(&self, http: &Http, list: &WatchList, calls: &mut Calls) -> anyhow::Result<()> {
+        let mut wanted = Vec::new();
+        for needs_attention in [true, false] {
+            let rows = self.rows(http, &format!("attention={needs_attention}")).await?;
+            wanted.extend(rows.into_iter().filter_map(|row| row.wanted(needs_attention)));
         }
-        rows.extend(self.rows(http, "attention=false").await?);
-        let files = self.queue(rows, list).await?;
+        let mut chosen = self.choose(wanted, list).await;
+        chosen.truncate(FILES_MAX);
+        let files = self.queue(chosen, calls).await?;
         tracing::info!(files, "catching up: earlier releases of the network are queued");
         Ok(())
     }
 
-    /// Queues the files with a `pending` verdict behind a log index, and returns the index of the newest verdict.
-    async fn queue_pending(&self, http: &Http, list: &WatchList, after: u64) -> anyhow::Result<u64> {
-        let (mut rows, mut before) = (Vec::new(), None);
-        for _ in 0..PAGES_MAX {
-            let page = self.page(http, &format!("limit={FOLLOWED_PAGE_VERDICTS}"), before).await?;
-            rows.extend(page.verdicts);
-            before = page.next.filter(|next| *next > after);
-            if before.is_none() {
-                break;
-            }
+    /// Returns the files that the node follows and has not signed, the most urgent first.
+    async fn choose(&self, wanted: Vec<Wanted>, list: &WatchList) -> Vec<(Wanted, Interest)> {
+        if wanted.is_empty() {
+            return Vec::new();
         }
-        let newest = rows.first().map_or(after, |row| row.log_index);
-        rows.retain(|row| row.log_index > after && row.state == State::Pending.name());
-        self.queue(rows, list).await.map(|_| newest)
-    }
-
-    /// Queues the files that the node follows and has not signed, and returns their number.
-    async fn queue(&self, mut rows: Vec<Row>, list: &WatchList) -> anyhow::Result<usize> {
         let followed = Followed::of(&self.places.watch, list);
-        rows.retain(|row| followed.has(&row.artifact.slot.package));
-        for kind in rows.iter().filter_map(|row| Kind::of(&row.artifact.slot.package)).collect::<BTreeSet<_>>() {
+        let mut chosen = choose(wanted, &followed, |artifact| self.feeds.has_signed(artifact));
+        let kind_of = |(wanted, _): &(Wanted, Interest)| Kind::of(&wanted.artifact.slot.package);
+        for kind in chosen.iter().filter_map(kind_of).collect::<BTreeSet<_>>() {
             // The watch reports a registry that is private, or whose address is not found.
             if !follows_network(kind, &self.places).await.unwrap_or(false) {
-                rows.retain(|row| Kind::of(&row.artifact.slot.package) != Some(kind));
+                chosen.retain(|file| kind_of(file) != Some(kind));
             }
         }
-        let (queue, feeds) = (self.queue.clone(), self.feeds.clone());
-        let queueing = tokio::task::spawn_blocking(move || {
-            let jobs = jobs(rows, |artifact| feeds.has_signed(artifact));
-            jobs.iter().try_for_each(|(job, lane)| queue.enqueue(job, *lane).map(drop)).map(|()| jobs.len())
-        });
-        Ok(queueing.await??)
+        chosen
+    }
+
+    /// Queues files as far as the daily limits of calls allow, and returns their number.
+    async fn queue(&self, chosen: Vec<(Wanted, Interest)>, calls: &mut Calls) -> anyhow::Result<usize> {
+        let mut count = 0;
+        for (wanted, interest) in chosen {
+            let (job, is_call) = (wanted.job(), wanted.reason != Reason::Vote);
+            if interest == Interest::Unlisted && !calls.admits(JobId::of(&job), wanted.reason) {
+                self.results.call_declined();
+                continue;
+            }
+            let lane = if wanted.reason == Reason::VolunteerMismatch { Lane::Feed } else { Lane::Watched };
+            // A called file counts as a new release, so that it is compared at once, also after a restart.
+            let queue = self.queue.clone();
+            let (id, _) = tokio::task::spawn_blocking(move || queue.enqueue_released(&job, lane, is_call.then(now))).await??;
+            if is_call {
+                tracing::info!(package = %wanted.artifact.slot.package, job = %id, reason = ?wanted.reason, "a mismatch calls this node");
+                // Fails only while the node stops.
+                let _ = self.called.send(id);
+            }
+            count += 1;
+        }
+        Ok(count)
     }
 
     async fn page(&self, http: &Http, query: &str, before: Option<u64>) -> anyhow::Result<Page> {
@@ -210,36 +265,17 @@ impl CatchUp {
     }
 }
 
-impl<'w> Followed<'w> {
-    fn of(watch: &'w WatchConfig, list: &WatchList) -> Self {
-        let entries =
-            watch.share_of(list).packages.iter().map(|package| (name_of(package), package.version().map(str::to_owned))).collect();
-        Self { watch, entries, whole: watch.whole(list) }
-    }
-
-    fn has(&self, release: &Purl) -> bool {
-        let is_listed =
-            [None, release.version()].iter().any(|version| self.entries.contains(&(name_of(release), version.map(str::to_owned))));
-        // A whole registry has the same exceptions as the list.
-        let alone = || WatchList { packages: [release.clone()].into(), ..WatchList::default() };
-        let is_whole =
-            || Kind::of(release).is_some_and(|kind| self.whole.contains(&kind)) && !self.watch.share_of(&alone()).packages.is_empty();
-        release.version().is_some()
-            && (Kind::of(release).is_some() || release.is_action())
-            && release.qualifier("repository_url").is_none()
-            && (is_listed || is_whole())
-    }
-}
-
-/// The jobs in their order. Only accusations wait beside new releases of the list.
-fn jobs(mut rows: Vec<Row>, is_signed: impl Fn(&ArtifactId) -> bool) -> Vec<(Job, Lane)> {
-    let lane = |row: &Row| if row.needs_attention || row.differ > 0 { Lane::Watched } else { Lane::Feed };
-    rows.sort_by_key(lane);
+/// An unlisted file that merely has a vote is left to the sample, and a volunteer's call changes nothing about a listed one.
+fn choose(mut wanted: Vec<Wanted>, followed: &Followed<'_>, is_signed: impl Fn(&ArtifactId) -> bool) -> Vec<(Wanted, Interest)> {
+    wanted.sort_by_key(|wanted| wanted.reason);
     let mut slots = BTreeSet::new();
-    let is_drill = |row: &Row| row.flags.iter().any(|flag| flag == Flag::Drill.name());
-    let wanted = rows.iter().filter(|row| !is_drill(row) && !is_signed(&row.artifact) && slots.insert(&row.artifact.slot));
-    let job = |row: &Row| Job { file: Some(row.artifact.slot.file.clone()), ..Job::of(row.artifact.slot.package.clone()) };
-    wanted.take(FILES_MAX).map(|row| (job(row), lane(row))).collect()
+    let chosen = wanted.into_iter().filter_map(|wanted| {
+        let interest = followed.interest_in(&wanted.artifact.slot.package)?;
+        let is_left =
+            matches!((wanted.reason, interest), (Reason::Vote, Interest::Unlisted) | (Reason::VolunteerMismatch, Interest::Listed));
+        (!is_left && !is_signed(&wanted.artifact) && slots.insert(wanted.artifact.slot.clone())).then_some((wanted, interest))
+    });
+    chosen.collect()
 }
 
 #[cfg(test)]
@@ -248,37 +284,26 @@ mod tests {
     use quorate_tests::artifact;
 
     use super::*;
+    use crate::watch::settings::WatchConfig;
 
     #[test]
-    fn accusations_are_first_and_the_work_is_bounded() {
-        let file = |number: usize| artifact("a", &number.to_string(), b"a");
-        let row = |number, differ| Row {
-            artifact: file(number),
-            state: String::new(),
-            log_index: 0,
-            flags: Vec::new(),
-            differ,
-            needs_attention: false,
-        };
-        let mut rows: Vec<_> = (0..2 * FILES_MAX).map(|number| row(number, usize::from(number == 1500))).collect();
-        rows[1].flags.push("drill".to_owned());
-        rows.insert(0, Row { needs_attention: true, ..row(2, 0) });
-        let jobs = jobs(rows, |artifact| *artifact == file(0));
-        let first: Vec<_> = jobs[..3].iter().map(|(job, lane)| (job.package.version().unwrap(), *lane)).collect();
-        assert_eq!((first, jobs.len()), (vec![("2", Lane::Watched), ("1500", Lane::Watched), ("3", Lane::Feed)], FILES_MAX));
-    }
-
-    #[test]
-    fn a_coordinator_cannot_name_releases_outside_of_the_signed_list() {
-        let purl = |text: &str| format!("pkg:{text}").parse::<Purl>().unwrap();
-        let (packages, registries) = ([purl("pypi/a"), purl("pypi/b@1")].into(), [Kind::Cargo, Kind::Maven].into());
-        let list = WatchList { packages, registries, ..WatchList::default() };
-        let watch = WatchConfig { network_registries: vec![Kind::Cargo], ..WatchConfig::default() };
-        let (followed, foreign) = (Followed::of(&watch, &list), "pypi/a@1?repository_url=https://registry.example");
-        assert!(["pypi/a@7", "pypi/b@1", "cargo/c@1"].iter().all(|release| followed.has(&purl(release))));
-        assert!(!["pypi/a", "pypi/b@2", "pypi/c@1", "maven/g/c@1", foreign].iter().any(|release| followed.has(&purl(release))));
-        let nothing = WatchConfig { network_max: 0, ..watch.clone() };
-        assert!(!["pypi/a@7", "cargo/c@1"].iter().any(|release| Followed::of(&nothing, &list).has(&purl(release))));
+    fn mismatches_are_first_and_an_unlisted_match_calls_nobody() {
+        use Reason::{Mismatch, VolunteerMismatch, Vote};
+        let list = WatchList { packages: ["pkg:pypi/listed".parse().unwrap()].into(), ..WatchList::default() };
+        let watch = WatchConfig { feeds: vec![Kind::Pypi], ..WatchConfig::default() };
+        let wanted = [
+            ("listed", "1", Vote),
+            ("other", "2", Vote),
+            ("other", "3", VolunteerMismatch),
+            ("listed", "4", VolunteerMismatch),
+            ("other", "5", Mismatch),
+            ("other", "5", Mismatch),
+            ("listed", "signed", Mismatch),
+        ];
+        let wanted = wanted.map(|(name, version, reason)| Wanted { artifact: artifact(name, version, b"a"), reason });
+        let chosen = choose(wanted.into(), &Followed::of(&watch, &list), |file| file.slot.package.version() == Some("signed"));
+        let versions: Vec<_> = chosen.iter().map(|(wanted, _)| wanted.artifact.slot.package.version().unwrap()).collect();
+        assert_eq!(versions, ["5", "3", "1"]);
     }
 
     #[test]
@@ -286,7 +311,9 @@ mod tests {
         let file = tempfile::NamedTempFile::new().unwrap();
         let since = |text: &str| {
             fs::write(&file, text).unwrap();
-            read_done(file.path()).map(|done| done.map(|done| done.since)).map_err(|error| format!("{:#}", anyhow::Error::new(error)))
+            read::<Done>(FORMAT, file.path())
+                .map(|done| done.map(|done| done.since))
+                .map_err(|error| format!("{:#}", anyhow::Error::new(error)))
         };
         assert_eq!(since(r#"{"format":"quorate-catch-up/1","since":7}"#), Ok(Some(7)));
         assert_eq!(since(r#"{"format":"quorate-catch-up/1","si"#), Ok(None));

@@ -37,6 +37,7 @@ pub(super) struct Results {
     postponed: Counter,
     comparisons: ByLabel<Counter>,
     given_up: Counter,
+    declined_calls: Counter,
     journal_bytes: Gauge,
 }
 
@@ -70,6 +71,7 @@ impl Default for Results {
             postponed: Counter::default(),
             comparisons,
             given_up: Counter::default(),
+            declined_calls: Counter::default(),
             journal_bytes: Gauge::default(),
         }
     }
@@ -86,6 +88,10 @@ impl Results {
 
     pub(super) fn build_given_up(&self) {
         self.given_up.inc();
+    }
+
+    pub(super) fn call_declined(&self) {
+        self.declined_calls.inc();
     }
 
     pub(super) fn journal_has(&self, size_bytes: u64) {
@@ -114,6 +120,7 @@ impl Seen {
         registry.register("comparisons", "Signed source comparisons, by answer", results.comparisons.clone());
         registry.register("comparison_journal_bytes", "Size of the journal of signed comparisons", results.journal_bytes.clone());
         registry.register("given_up_builds", "Builds that were given up because the queue was full", results.given_up.clone());
+        registry.register("declined_calls", "Mismatches of unlisted files beyond the daily limit", results.declined_calls.clone());
         registry.register("queue_errors", "Times that the database of the queue has failed", results.queue_errors.clone());
         registry.register(
             "postponed_jobs",
@@ -126,6 +133,7 @@ impl Seen {
         let lengths = List::ALL.map(|list| (list.name(), load.length(list)));
         registry.register("feed_jobs", "Jobs from change feeds, by what they wait for", by_label("list", lengths));
         registry.register("comparison_delay_seconds", "Longest wait of a job for its first comparison", gauge(load.delay.as_secs()));
+        registry.register("build_delay_seconds", "Longest wait of a requested or new listed release", gauge(load.build_delay.as_secs()));
         let age = self.now.unix_seconds().saturating_sub(self.jobs.oldest.unwrap_or(self.now).unix_seconds());
         registry.register("oldest_job_seconds", "Seconds since the oldest job in the queue was added", gauge(age));
         registry.register("problem", "1 for each part that keeps the node from its work, as /readyz says", by_label("part", problems));

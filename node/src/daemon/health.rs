@@ -43,12 +43,16 @@ pub(super) enum Problem {
     Disk(Free),
     #[error("this operator is not in the network's policy, so its results do not count: ask the network's owner for an invitation")]
     Removed,
+    #[error("the coordinator does not take this volunteer's results: {0}")]
+    Refused(String),
     #[error("new releases pass unseen, because a watch keeps failing: {0}; `quorate-node watch status` says more")]
     Blind(String),
     #[error(
-        "the node is behind its registries: {} releases wait for a comparison, the oldest for {} minutes: add workers, or follow fewer packages",
+        "the node is behind its registries: {} releases wait for a comparison, the oldest for {} minutes, and an urgent build has waited for \
+         {} minutes: add workers, or follow fewer packages",
         .0.uncompared,
-        .0.delay.as_secs() / 60
+        .0.delay.as_secs() / 60,
+        .0.build_delay.as_secs() / 60
     )]
     Behind(Load),
     #[error("{0}")]
@@ -71,7 +75,7 @@ impl Problem {
             Self::Danger(Danger::Starting | Danger::Unconfirmed | Danger::Settling { .. } | Danger::OldCopy) => "feed",
             Self::Behind(_) => "backlog",
             Self::Disk(_) => "disk",
-            Self::Removed => "membership",
+            Self::Removed | Self::Refused(_) => "membership",
             Self::Blind(_) | Self::Unfollowed(_) => "watch",
             Self::Queue(_) => "queue",
             Self::Task(_) => "task",
@@ -86,6 +90,7 @@ pub(super) fn problems(signing: &Signing, free: &[Free], sight: &Sight, outage: 
     [certificate, signing.danger.map(Problem::Danger), fullest.copied().map(Problem::Disk), signing.is_removed.then_some(Problem::Removed)]
         .into_iter()
         .flatten()
+        .chain(sight.refusal.clone().map(Problem::Refused))
         .chain(sight.blind().map(Problem::Blind))
         .chain(sight.unfollowed.iter().cloned().map(Problem::Unfollowed))
         .chain(sight.load.is_behind().then_some(Problem::Behind(sight.load)))

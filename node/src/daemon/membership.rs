@@ -1,36 +1,40 @@
 //! Applies what the node learns about its network: whose results it accepts and waits for, and what it watches.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use quorate_engine::pipeline::Job;
 use quorate_proto::OperatorId;
 use quorate_proto::network::{DebianAddresses, WatchList};
+use quorate_schedule::Role;
 use quorate_tally::Policy;
 use tokio::sync::watch;
 
 use super::DaemonError;
 use super::actions::ActionWatches;
-use super::catch_up::CatchUp;
 use super::health::Problem;
 use super::share::Share;
-use crate::config::Config;
+use crate::config::{Config, Participation};
 use crate::feed::{FeedError, Feeds};
 use crate::network::{self, Known, Vetted};
 use crate::queue::{self, Queue};
+use crate::watch::settings::Kind;
 use crate::watch::{IsSigned, Watches};
 
 /// The node's view of its network.
 pub(super) struct Membership {
     operator: OperatorId,
     is_pinned: bool,
+    is_volunteer: bool,
     coordinator: Option<String>,
     news: watch::Receiver<Known>,
     /// The policy whose operators count: the network's, else the node's own.
     pub(super) members: Policy,
     /// The watch list, without the addresses that this node refuses.
     list: Option<WatchList>,
-    /// Whether the network's policy lacks this node's operator.
+    /// How many entries of that list the node follows in each registry. Actions have none.
+    pub(super) followed: BTreeMap<Option<Kind>, usize>,
+    /// Whether the network's policy lacks this node's operator, who is no volunteer either.
     pub(super) is_removed: bool,
     sender: Option<watch::Sender<Known>>,
 }
@@ -43,13 +47,23 @@ pub(super) struct News {
 
 impl Membership {
     /// Begins with what the last run knew.
-    pub(super) fn load(config: &Config, own: &Policy, operator: OperatorId) -> Result<Self, DaemonError> {
+    pub(super) fn load(config: &Config, participation: Participation, own: &Policy, operator: OperatorId) -> Result<Self, DaemonError> {
         let known = if config.coordinator.submit.is_some() { Known::load(&config.data_dir, own) } else { Ok(Known::default()) };
         let (sender, news) = watch::channel(known.map_err(FeedError::from)?);
-        let (is_pinned, coordinator, members) = (config.node.pin_policy, config.coordinator.submit.clone(), own.clone());
-        let mut membership = Self { operator, is_pinned, coordinator, news, members, list: None, is_removed: false, sender: Some(sender) };
+        let mut membership = Self {
+            operator,
+            is_pinned: config.node.pin_policy,
+            is_volunteer: participation.is_volunteer,
+            coordinator: config.coordinator.submit.clone(),
+            news,
+            members: own.clone(),
+            list: None,
+            followed: BTreeMap::new(),
+            is_removed: false,
+            sender: Some(sender),
+        };
         membership.catch_up();
-        if !membership.is_removed && !membership.members.enrolled().contains(&operator) {
+        if !membership.is_removed && !membership.is_volunteer && !membership.members.enrolled().contains(&operator) {
             tracing::warn!(%operator, "the policy does not enrol this node's operator, so its results do not count there");
         }
         Ok(membership)
@@ -72,7 +86,7 @@ impl Membership {
 
     fn catch_up(&mut self) -> News {
         let known = self.news.borrow_and_update().clone();
-        let is_removed = known.members().is_some_and(|policy| !policy.enrolled().contains(&self.operator));
+        let is_removed = !self.is_volunteer && known.members().is_some_and(|policy| !policy.enrolled().contains(&self.operator));
         if is_removed && !self.is_removed {
             tracing::error!("{}", Problem::Removed);
         }
@@ -98,6 +112,18 @@ impl Membership {
         news
     }
 
+    pub(super) fn role(&self) -> Role {
+        if self.is_volunteer && !self.members.enrolled().contains(&self.operator) { Role::Volunteer } else { Role::Voter }
+    }
+
+    pub(super) fn news(&self) -> watch::Receiver<Known> {
+        self.news.clone()
+    }
+
+    pub(super) const fn list(&self) -> Option<&WatchList> {
+        self.list.as_ref()
+    }
+
     /// The addresses of Debian's services that the network hands out.
     pub(super) fn debian(&self) -> DebianAddresses {
         self.list.as_ref().map_or_default(|list| list.debian.clone())
@@ -108,34 +134,24 @@ impl Membership {
         self.members.enrolled().iter().copied().chain([self.operator]).collect()
     }
 
-    pub(super) fn beacon(&self) -> Option<quorate_proto::Digest> {
-        self.news.borrow().beacon().map(|beacon| beacon.value)
-    }
-
     /// The node's share of the work. `None` if it builds everything.
     pub(super) fn share(&self, config: &Config) -> Option<Share> {
-        let beacon = self.beacon().filter(|_| config.watch.share && !self.is_pinned)?;
+        let beacon = self.news.borrow().beacon().filter(|_| config.watch.share && !self.is_pinned && self.role() == Role::Voter)?.value;
         Some(Share::new(self.operator, self.members.clone(), beacon, &config.watch, self.list.as_ref()))
     }
 
-    /// Starts to watch, and to catch up on the releases from before the operator's join.
-    pub(super) fn begin_work(&self, config: &Config, queue: &Queue, feeds: &Feeds) -> Result<Watches, DaemonError> {
-        if let Some(coordinator) = self.coordinator.clone() {
-            let (places, data_dir) = (config.watch_places_with(&self.debian())?, config.data_dir.clone());
-            let catch_up = CatchUp { operator: self.operator, coordinator, places, data_dir, queue: queue.clone(), feeds: feeds.clone() };
-            tokio::spawn(catch_up.run(self.news.clone()));
-        }
-        self.watch(config, queue, feeds)
-    }
-
     /// Starts to watch the node's own packages and the network's.
-    pub(super) fn watch(&self, config: &Config, queue: &Queue, feeds: &Feeds) -> Result<Watches, DaemonError> {
+    pub(super) fn watch(&mut self, config: &Config, queue: &Queue, feeds: &Feeds) -> Result<Watches, DaemonError> {
         let (places, signed) = (config.watch_places_with(&self.debian())?, feeds.signed());
         match places.watch.work(self.list.as_ref()) {
             Ok(work) => tracing::info!("the node watches {work}"),
             Err(idle) => tracing::warn!("{idle}"),
         }
         let mut list = self.list.as_ref().map_or_default(|list| places.watch.share_of(list));
+        self.followed.clear();
+        for package in &list.packages {
+            *self.followed.entry(Kind::of(package)).or_default() += 1;
+        }
         feeds.set_listed(config.watch.packages.iter().chain(&list.packages).cloned());
         list.packages.retain(|package| package.version().is_none() || !queue::is_done(&Job::of(package.clone()), signed.keys()));
         let feeds = feeds.clone();

@@ -1,9 +1,10 @@
 //! Follows orders: asks the coordinator for them, and queues the releases that they name.
 //!
-//! Only orders of people count whom the node's own policy lists, and only as many builds a day as its owner gives. A coordinator can
-//! withhold an order, but cannot make one. `docs/spec/orders.md`.
+//! Only orders of the [`Signers`] count, and only as many builds a day as the node's owner gives. A coordinator can withhold an order, but
+//! cannot make one unless the node follows the signers in its log. `docs/spec/orders.md`.
 
 mod held;
+mod signers;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -13,15 +14,17 @@ use std::time::Duration;
 use quorate_durable as durable;
 use quorate_engine::pipeline::Job;
 use quorate_proto::format::Format;
+use quorate_proto::node_report::{LISTED_MAX, RequestTerms};
 use quorate_proto::order::{Order, VerifiedOrder};
 use quorate_proto::{ArtifactId, Digest, Timestamp};
 use quorate_registries::cache::Currency;
 use quorate_registries::{Http, RegistryError};
-use quorate_tally::Policy;
 use serde::{Deserialize, Serialize};
+use tokio::sync::watch;
 use url::Url;
 
 use self::held::Held;
+pub(super) use self::signers::Signers;
 use super::work::now;
 use crate::config::Config;
 use crate::feed::Feeds;
@@ -46,7 +49,9 @@ const DAY_SECONDS: i64 = 24 * 60 * 60;
 pub(super) struct Orders {
     http: Http,
     url: Url,
-    policy: Policy,
+    signers: Signers,
+    /// What the node reports about rebuild requests.
+    terms: watch::Sender<RequestTerms>,
     feeds: Feeds,
     desk: Desk,
     held: Held,
@@ -96,9 +101,16 @@ struct Row {
 
 impl Orders {
     /// Returns `None` if there is no coordinator to ask, or nobody whose orders count.
-    pub(super) fn begin(config: &Config, policy: &Policy, queue: &Queue, feeds: &Feeds) -> Option<Self> {
+    pub(super) fn begin(
+        config: &Config,
+        signers: Signers,
+        terms: watch::Sender<RequestTerms>,
+        queue: &Queue,
+        feeds: &Feeds,
+    ) -> Option<Self> {
         let builds_per_day = config.coordinator.orders_per_day;
-        let address = config.coordinator.submit.as_ref().filter(|_| builds_per_day > 0 && policy.who_may_order().next().is_some())?;
+        terms.send_modify(|terms| terms.builds_per_day = builds_per_day);
+        let address = config.coordinator.submit.as_ref().filter(|_| builds_per_day > 0 && signers.may_have_any())?;
         let url = Url::parse(&format!("{}/api/v1/orders", address.trim_end_matches('/')));
         let problem = |error: &(dyn std::error::Error + 'static)| {
             tracing::error!(error, "the node follows no orders");
@@ -107,7 +119,9 @@ impl Orders {
         let (url, http) = (url.inspect_err(|error| problem(error)).ok()?, Http::new().inspect_err(|error| problem(error)).ok()?);
         let desk = Desk::open(queue.clone(), &config.data_dir, builds_per_day).inspect_err(|error| problem(error)).ok()?;
         let held = Held::open(&config.data_dir).inspect_err(|error| problem(error)).ok()?;
-        Some(Self { http, url, policy: policy.clone(), feeds: feeds.clone(), desk, held })
+        let orders = Self { http, url, signers, terms, feeds: feeds.clone(), desk, held };
+        orders.update_terms();
+        Some(orders)
     }
 
     /// Follows orders until it is dropped.
@@ -115,14 +129,26 @@ impl Orders {
         loop {
             match self.ask().await {
                 Ok(orders) => {
+                    let (orders, declined) = self.signers.sort(orders).await;
+                    self.terms.send_modify(|terms| terms.declined = declined.into_iter().take(LISTED_MAX).collect());
                     self.held.compare(&orders, &self.http, &self.url, now()).await;
                     self = self.follow(orders).await;
                 }
                 // The task that submits results reports a coordinator that does not answer.
                 Err(error) => tracing::debug!(error = &error as &dyn std::error::Error, "no list of orders"),
             }
-            tokio::time::sleep(ASK_EVERY).await;
+            self.update_terms();
+            // A responder who has just been added to the policy will not wait.
+            let _no_change = tokio::time::timeout(ASK_EVERY, self.signers.changed()).await;
         }
+    }
+
+    fn update_terms(&self) {
+        let today = now().unix_seconds().div_euclid(DAY_SECONDS);
+        self.terms.send_modify(|terms| {
+            terms.signers = self.signers.all().into_iter().take(LISTED_MAX).collect();
+            terms.builds_today = if self.desk.done.day == today { self.desk.done.builds } else { 0 };
+        });
     }
 
     async fn ask(&self) -> Result<Vec<VerifiedOrder>, RegistryError> {
@@ -130,8 +156,7 @@ impl Orders {
         let unreadable =
             |error: serde_json::Error| RegistryError::Unreadable { url: Box::new(self.url.clone()), reason: error.to_string() };
         let list: List = serde_json::from_slice(&answer.bytes).map_err(unreadable)?;
-        let orders = list.orders.iter().filter_map(|row| VerifiedOrder::verify(row.envelope.as_bytes()).ok());
-        Ok(orders.filter(|order| self.policy.takes_order(order.order())).collect())
+        Ok(list.orders.iter().filter_map(|row| VerifiedOrder::verify(row.envelope.as_bytes()).ok()).collect())
     }
 
     /// Works in a thread that may wait for the disk.

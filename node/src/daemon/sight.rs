@@ -29,6 +29,8 @@ pub(super) struct Sight {
     pub(super) unfollowed: Vec<String>,
     /// How far the comparisons are behind the watches.
     pub(super) load: Load,
+    /// Why the coordinator has refused a volunteer's latest report.
+    pub(super) refusal: Option<String>,
     looked_at: Option<Instant>,
 }
 
@@ -73,6 +75,11 @@ impl Sight {
             // A registry may have written a part of the reason.
             format!("{}: {}", format!("{kind} {address}").trim_end(), failing.reason).replace(char::is_control, " ")
         })
+    }
+
+    /// Whether a watch of this registry has failed for so long that releases may pass unseen.
+    pub(super) fn is_blind_to(&self, kind: Kind) -> bool {
+        self.failing.iter().any(|((name, _), failing)| *name == kind.as_str() && failing.is_blind)
     }
 
     /// For each ecosystem, the seconds since its watch began to fail.

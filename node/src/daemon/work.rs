@@ -5,6 +5,7 @@ mod building;
 mod checks;
 mod clock;
 mod comparing;
+mod sample;
 mod searches;
 mod standby;
 
@@ -17,11 +18,12 @@ use std::time::{Duration, SystemTime};
 use quorate_gossip::Mesh;
 use quorate_proto::commitment::Reveals;
 use quorate_proto::hold::Terms;
+use quorate_proto::node_report::{NodeReport, NodeState};
 use quorate_proto::provenance::BLOB_BYTES_MAX;
 use quorate_proto::source_comparison::ComparisonFindings;
 use quorate_proto::verified::FeedItem;
 use quorate_proto::{ArtifactId, NodeId, SecretKey, TaskId, Timestamp};
-use quorate_schedule::{BuildNeed, Scheduler};
+use quorate_schedule::{BuildNeed, Role, Scheduler};
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
@@ -45,6 +47,7 @@ use crate::feed::{Due, FeedError, Feeds, Grounds, Promised, Step, Word};
 use crate::intermediates::Kept;
 use crate::queue::{Counts, JobId, Jobs, Sourceless, has_comparisons};
 pub(super) use comparing::Comparing;
+use sample::Sample;
 use searches::Search;
 
 /// Pause between two log lines about a reason why nothing is signed.
@@ -71,6 +74,7 @@ pub(super) struct Parts {
     pub(super) comparing: Comparing,
     pub(super) scheduler: Scheduler<JobId>,
     pub(super) clock: QueueClock,
+    pub(super) role: Role,
 }
 
 pub(super) struct Work {
@@ -84,6 +88,10 @@ pub(super) struct Work {
     /// The jobs that have left the queue since its rejected ones were last counted.
     gone_count: usize,
     comparing: Comparing,
+    /// `None` unless the node is a volunteer.
+    sample: Option<Sample>,
+    /// Whether one of the node's limits keeps this machine from beginning a job.
+    pub(super) is_resting: bool,
     farm: Farm,
     /// The jobs that are out for an account or a build.
     claims: HashMap<JobId, building::Out>,
@@ -112,7 +120,7 @@ pub(super) struct Work {
 
 impl Work {
     pub(super) fn new(shared: Shared, identity: Identity, terms: Option<Terms>, moves: Arc<Moves>) -> Self {
-        let Shared { feeds, jobs, farm, mesh, signed, results, parts: Parts { kept, engines, comparing, scheduler, clock } } = shared;
+        let Shared { feeds, jobs, farm, mesh, signed, results, parts: Parts { kept, engines, comparing, scheduler, clock, role } } = shared;
         Self {
             feeds,
             jobs,
@@ -122,6 +130,8 @@ impl Work {
             searches: HashMap::new(),
             gone_count: 0,
             comparing,
+            sample: (role == Role::Volunteer).then(Sample::default),
+            is_resting: false,
             farm,
             claims: HashMap::new(),
             ended: VecDeque::new(),
@@ -162,6 +172,17 @@ impl Work {
         self.identity.node()
     }
 
+    /// Returns a report about this node, dated now.
+    pub(super) fn report(&self, state: NodeState) -> NodeReport {
+        NodeReport::new(self.identity.operator(), self.node(), now(), state)
+    }
+
+    /// Returns the body of the request with a report, unless the node's certificate is not valid.
+    pub(super) fn sign_report(&mut self, report: NodeReport) -> Option<Vec<u8>> {
+        let certificate = self.certificate(report.signed_at.whole_seconds())?;
+        Some(report.sign(self.identity.key(), &certificate))
+    }
+
     /// Notes that the queue's database has failed in the middle of a round.
     pub(super) fn note_queue_failure(&mut self) {
         self.results.queue_failed();
@@ -184,7 +205,8 @@ impl Work {
             self.sign_comparisons().await?;
         }
         self.take_in(config)?;
-        if may_sign {
+        self.update_sample()?;
+        if may_sign && self.sample.is_none() {
             self.end_holds().await?;
             for (added, id) in self.jobs.built()? {
                 self.sign(id, added).await?;
@@ -295,6 +317,10 @@ impl Work {
             findings.restates = self.on_feeds(move |feeds| Ok(feeds.latest_vote(&file))).await?;
             self.comparing.add(Ranking { job: id, turn: now(), need: BuildNeed::Flagged }, artifact, findings);
             self.sign_comparisons().await?;
+            // The job is the only durable copy of this comparison, so it stays until the journal has one.
+            if self.comparing.is_unsigned(id) {
+                return Ok(());
+            }
         }
         match sourceless {
             Some(sourceless) => self.search_again(id, sourceless.not_after(now()), None),

@@ -20,7 +20,7 @@ use super::engines::{Engines, Recipe};
 use super::work::WARN_EVERY;
 use crate::farm::link::Extras;
 use crate::farm::link::{JoinLine, Link, LinkError};
-use crate::farm::{ACCOUNTS_MAX, Delivery, Places, Remembered, Report, Stage, Task};
+use crate::farm::{ACCOUNTS_MAX, Delivery, Places, RefsCheck, Remembered, Report, Stage, Task};
 use crate::queue::Failure;
 
 /// Pause before the node is called again.
@@ -135,13 +135,15 @@ impl Slot {
     async fn work(&self, builds: &mut Builds, fence: u64, task: Task) -> Result<bool, LinkError> {
         let (stage, package) = (self.stage, task.job().package.clone());
         tracing::info!(%package, "{stage} begins");
+        let check = task.refs.clone();
         let Delivery { outcome, remembered: Remembered { precedent, origin }, comparison } = self.examine(builds, fence, task).await;
         match &outcome {
+            _ if check.as_ref().is_some_and(RefsCheck::is_unchanged) => tracing::info!(%package, "the repository has not changed"),
             Ok(finding) => tracing::info!(artifact = %finding.file, outcome = finding.outcome.class(), "{stage} ended"),
             Err(failure) => tracing::warn!(%package, reason = failure.reason(), "{stage} gave no finding"),
         }
         let report = Report { outcome, precedent };
-        let extras = Extras { origin: origin.as_ref(), comparison: comparison.as_ref() };
+        let extras = Extras { origin: origin.as_ref(), comparison: comparison.as_ref(), refs: check.as_ref().and_then(RefsCheck::listed) };
         patiently(|| async { self.link.clone().hand_in_with(fence, Some(&report), extras).await }).await?;
         Ok(stage == Stage::Build && matches!(report.outcome, Err(Failure::Temporary(_))))
     }
@@ -154,6 +156,11 @@ impl Slot {
         let memory = places(&engine, task.job());
         let (engine, stage, cache_bytes_max) = (Arc::clone(&engine), self.stage, self.cache_bytes_max);
         builds.begin(fence, async move {
+            if let Some(check) = task.refs.as_ref().filter(|_| stage == Stage::Account)
+                && let Some(unchanged) = check.run(&engine, &task.job().package).await
+            {
+                return unchanged;
+            }
             engine.accept_moves(task.assignment.moves.clone());
             engine.accept_advisories(task.advisories.iter().cloned());
             let memory = places(&engine, task.job());

@@ -220,6 +220,11 @@ impl Dispatch {
         self.leases.get_mut(&fence).filter(|lease| lease.builder == *builder).map(|lease| lease.renewed_at = now).is_some()
     }
 
+    /// Returns the task of a lease that the builder still has.
+    pub(super) fn leased_task(&self, builder: &Builder, fence: u64) -> Option<Arc<Task>> {
+        self.leases.get(&fence).filter(|lease| lease.builder == *builder).map(|lease| Arc::clone(&lease.case.task))
+    }
+
     /// Ends a lease. Returns whether the builder still had it.
     pub(super) fn hand_in(&mut self, builder: &Builder, fence: u64, delivery: Option<Delivery>, now: Instant) -> bool {
         let Some(Lease { case, stage, .. }) = self.renew(builder, fence, now).then(|| self.leases.remove(&fence)).flatten() else {

@@ -71,6 +71,8 @@ pub(crate) struct Extras<'a> {
     /// The release to remember of a release file or image.
     pub(crate) origin: Option<&'a Origin>,
     pub(crate) comparison: Option<&'a ComparisonDetails>,
+    /// The digest of the refs that were listed before the comparison.
+    pub(crate) refs: Option<quorate_proto::Digest>,
 }
 
 impl Credentials {
@@ -157,7 +159,8 @@ impl Link {
         let origin = decode_memory(&leased.origin).map_err(unreadable)?;
         let tags = decode_memory(&leased.tags).map_err(unreadable)?;
         let advisories = decode_memory::<Vec<_>>(&leased.advisories).map_err(unreadable)?.unwrap_or_default().into();
-        Ok(Some((leased.fence, Task { assignment, origin, tags, advisories })))
+        let refs = decode_memory(&leased.refs).map_err(unreadable)?;
+        Ok(Some((leased.fence, Task { assignment, origin, tags, advisories, refs })))
     }
 
     /// Keeps a lease alive.
@@ -176,13 +179,14 @@ impl Link {
         let origin = encode_memory(extras.origin);
         let comparison = extras.comparison.map(|details| serde_json::to_vec(details).expect("texts and numbers always serialise"));
         let comparison = comparison.unwrap_or_default();
+        let refs = encode_memory(extras.refs.as_ref());
         let encode = |report: &Report| serde_json::to_vec(report).expect("a report holds nothing that JSON cannot say");
         let mut report = report.map_or_default(encode);
-        if report.len() + origin.len() + comparison.len() > MESSAGE_BYTES_MAX - 64 {
+        if report.len() + origin.len() + comparison.len() + refs.len() > MESSAGE_BYTES_MAX - 64 {
             let reason = format!("the finding has {} bytes, and the limit is {MESSAGE_BYTES_MAX}", report.len());
             report = encode(&Report { outcome: Err(crate::queue::Failure::Final(reason)), precedent: None });
         }
-        self.0.hand_in(HandInRequest { fence, report, origin, comparison }).await?;
+        self.0.hand_in(HandInRequest { fence, report, origin, comparison, refs }).await?;
         Ok(())
     }
 }

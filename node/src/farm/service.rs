@@ -149,7 +149,8 @@ impl farm_server::Farm for Service {
                 let origin = encode_memory(task.origin.as_ref());
                 let tags = encode_memory(task.tags.as_ref());
                 let advisories = encode_memory(Some(&*task.advisories).filter(|_| stage == Stage::Build));
-                return Ok(Response::new(LeaseResponse { fence, assignment, origin, tags, advisories }));
+                let refs = encode_memory(task.refs.as_ref());
+                return Ok(Response::new(LeaseResponse { fence, assignment, origin, tags, advisories, refs }));
             }
             if tokio::time::timeout_at(until.into(), offered.changed()).await.is_err() || Instant::now() >= until {
                 return Ok(Response::new(LeaseResponse::default()));
@@ -167,6 +168,10 @@ impl farm_server::Farm for Service {
         let builder = Builder::Worker(self.caller(&request).await?);
         let request = request.into_inner();
         let fence = request.fence;
+        let task = self.farm.dispatch().leased_task(&builder, fence);
+        if let (Some(check), Ok(Some(refs))) = (task.as_ref().and_then(|task| task.refs.as_ref()), decode_memory(&request.refs)) {
+            check.answer(refs);
+        }
         let read = spawn_blocking(move || (!request.report.is_empty()).then(|| read_delivery(&request)).transpose()).await;
         let unreadable =
             |error| Status::invalid_argument(format!("a finding cannot be read ({error}): install the same release as the node"));

@@ -22,8 +22,6 @@ use super::store::Store;
 use crate::clock::Reading;
 use crate::queue::{Lane, Queue};
 
-const FULL_QUEUE_PAUSE: Duration = Duration::from_millis(200);
-
 /// Tells whether the node has already signed a result for this file.
 pub type IsSigned = Arc<dyn Fn(&ArtifactId) -> bool + Send + Sync>;
 
@@ -210,11 +208,6 @@ impl Actor {
     async fn queue(&mut self, artifacts: Vec<Artifact>, remember: Vec<Key>) -> Result<(), Problem> {
         if artifacts.is_empty() && remember.is_empty() {
             return Ok(());
-        }
-        // The cursor stays where it is, so the registry's feed keeps the releases for which there is no room yet.
-        while self.queue.is_full() && !artifacts.iter().all(|artifact| self.machine.lists(artifact)) {
-            self.post.note_request();
-            tokio::time::sleep(FULL_QUEUE_PAUSE).await;
         }
         let (queue, is_signed) = (self.queue.clone(), Arc::clone(&self.is_signed));
         let lane = |artifact: &Artifact| if self.machine.lists(artifact) { Lane::Watched } else { Lane::Feed };

@@ -7,7 +7,7 @@ use std::time::Duration;
 use quorate_lockfile::selector::parse_selector;
 pub use quorate_proto::PackageType as Kind;
 use quorate_proto::action::ActionName;
-use quorate_proto::network::WatchList;
+use quorate_proto::network::{WATCHED_MAX, WatchList};
 use quorate_proto::{Digest, Purl};
 use quorate_registries::npm::SCOPES;
 use serde::Deserialize;
@@ -19,7 +19,7 @@ pub const EVERY_SECONDS_MIN: u64 = 1;
 /// Longest time between two polls of one registry, in seconds.
 pub const EVERY_SECONDS_MAX: u64 = 86_400;
 /// Most packages on a watch list.
-pub const PACKAGES_MAX: usize = 20_000;
+pub const PACKAGES_MAX: usize = WATCHED_MAX;
 
 /// The section `[watch]`: releases to rebuild automatically.
 #[derive(Clone, Debug, Deserialize)]
@@ -126,7 +126,7 @@ impl Default for WatchConfig {
             silence_seconds: 3600,
             listed_by_feed: true,
             backlog: Backlog::default(),
-            network_max: 5_000,
+            network_max: 20_000,
             network_in_private: false,
             share: true,
             step_in_seconds: 1200,
@@ -176,7 +176,7 @@ impl WatchConfig {
     }
 
     /// Whether the network may not ask for a package, because its name is private here.
-    pub(super) fn keeps_from_network(&self, package: &Purl) -> bool {
+    pub(crate) fn keeps_from_network(&self, package: &Purl) -> bool {
         let has_own_registry = Kind::of(package) == Some(Kind::Npm) && SCOPES.contains_key(package.namespace().trim_start_matches('@'));
         quorate_registries::private::covers(package) || (has_own_registry && !self.network_in_private)
     }
@@ -208,7 +208,7 @@ impl WatchConfig {
     }
 
     /// The registries that the network follows whole, and this node does not.
-    pub(super) fn refused(&self, list: &WatchList) -> BTreeSet<Kind> {
+    pub(crate) fn refused(&self, list: &WatchList) -> BTreeSet<Kind> {
         &list.registries - &self.whole(list)
     }
 
@@ -240,7 +240,7 @@ fn selectors<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<Vec<Pu
 }
 
 /// Says that the network asks for registries which the owner does not allow.
-pub(super) fn refusal(kinds: &BTreeSet<Kind>) -> String {
+pub(crate) fn refusal(kinds: &BTreeSet<Kind>) -> String {
     format!("the network asks for all of {}, which `watch.network_registries` does not allow", names(kinds))
 }
 

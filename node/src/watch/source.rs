@@ -31,8 +31,8 @@ const MAVEN_SILENCE_MAX: Duration = Duration::from_hours(30 * 24);
 
 /// The advice for a node that has asked the npm registry itself for a change feed.
 const NPM_FEED_ADVICE: &str = "npm's change feed has no address, and the registry does not serve one: set `watch.npm.changes_url` in the \
-    node's configuration to the URL of the database with `_changes`, and restart the node. npm documents that URL in \
-    `docs/REPLICATE-API.md` of its repository `registry`";
+    node's configuration to the URL of the database with `_changes`, and restart the node. npm calls that its replication API, and \
+    serves it from a separate host";
 
 /// A registry to watch. Its address may not be known yet.
 #[derive(Clone, Debug)]

@@ -9,7 +9,7 @@ use super::source::{Places, follows_network};
 /// Returns every reason for which a node with these settings would leave entries out.
 pub async fn before_start(list: &WatchList, places: &Places) -> Vec<String> {
     let mut reasons = by_settings(Some(list), &places.watch);
-    reasons.extend(over_limit(list, &places.watch).filter(|reason| !reasons.contains(reason)));
+    reasons.extend(over_limit(list, &places.watch));
     for kind in Kind::ALL {
         let is_wanted = list.packages.iter().any(|package| Kind::of(package) == Some(kind))
             || (list.registries.contains(&kind) && places.watch.network_registries.contains(&kind));
@@ -25,8 +25,7 @@ pub(crate) fn by_settings(list: Option<&WatchList>, watch: &WatchConfig) -> Vec<
     let listed = list.into_iter().flat_map(|list| &list.packages).filter(|package| watch.keeps_from_network(package));
     let private = watch.packages.iter().filter(|package| private::covers(package)).chain(listed).count();
     let private = (private > 0).then(|| format!("watch lists have private names, which are not followed: remove those {private} entries"));
-    let has_default_limit = watch.network_max == WatchConfig::default().network_max;
-    private.into_iter().chain(list.filter(|_| has_default_limit).and_then(|list| over_limit(list, watch))).collect()
+    private.into_iter().collect()
 }
 
 pub(super) fn in_private_registry(kind: Kind) -> String {
@@ -36,7 +35,7 @@ pub(super) fn in_private_registry(kind: Kind) -> String {
     )
 }
 
-fn over_limit(list: &WatchList, watch: &WatchConfig) -> Option<String> {
+pub(crate) fn over_limit(list: &WatchList, watch: &WatchConfig) -> Option<String> {
     let listed = list.packages.len();
     (listed > watch.network_max)
         .then(|| format!("only {} of the network's {listed} entries are followed: raise `watch.network_max`", watch.network_max))

@@ -55,9 +55,9 @@ FILES = [
         "node.toml",
         "quorate-node run --config node.toml",
         "Config",
-        """node/src/config.rs node/src/config/deb.rs node/src/config/source.rs node/src/farm.rs node/src/witness.rs
-        node/src/watch/settings.rs node/src/watch/machine.rs node/engine/src/sandbox.rs proto/support/postgres/src/settings.rs
-        proto/src/package_type.rs""",
+        """node/src/config.rs node/src/config/deb.rs node/src/config/source.rs node/src/config/participation.rs node/src/farm.rs
+        node/src/witness.rs node/src/watch/settings.rs node/src/watch/machine.rs node/engine/src/sandbox.rs
+        proto/support/postgres/src/settings.rs proto/src/package_type.rs""",
         "Restart the node after you change `node.toml`. See the [example](../../node/node.example.toml).",
     ),
     SettingsFile(

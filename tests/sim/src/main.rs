@@ -16,7 +16,8 @@ use quorate_sim::scenario::Scenario;
 #[derive(Debug, Parser)]
 #[command(version)]
 struct Arguments {
-    /// Scenarios to play: storm, speed, crowd, halves, flood, joiner, views, parrots, crews, growth, week. Default: all of them.
+    /// Scenarios to play: storm, speed, crowd, halves, flood, joiner, views, parrots, crews, growth, week, volunteers, backlog,
+    /// junk, liars. Default: all of them.
     scenarios: Vec<Scenario>,
     /// Number of seeds.
     #[arg(long, default_value_t = 10)]

@@ -14,9 +14,10 @@ mod views;
 use std::fmt;
 use std::str::FromStr;
 
+use crate::comparisons;
 use crate::invariants::BrokenPromise;
 use crate::measurements::Measurements;
-use crate::{comparisons, week};
+use crate::week::{Stress, Week};
 
 /// A scenario.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -43,6 +44,14 @@ pub enum Scenario {
     Growth,
     /// A week of a whole registry, of which operators can build only a tenth.
     Week,
+    /// The week with 25 volunteers.
+    Volunteers,
+    /// The week with a new watch list of 20,000 packages.
+    Backlog,
+    /// The week with 10,000 flagged releases a day.
+    Junk,
+    /// The week with 100 volunteers who report false mismatches.
+    Liars,
 }
 
 /// The result of a run.
@@ -68,7 +77,7 @@ impl Report {
 
 impl Scenario {
     /// All scenarios.
-    pub const ALL: [Self; 11] = [
+    pub const ALL: [Self; 15] = [
         Self::Storm,
         Self::Speed,
         Self::Crowd,
@@ -80,6 +89,10 @@ impl Scenario {
         Self::Crews,
         Self::Growth,
         Self::Week,
+        Self::Volunteers,
+        Self::Backlog,
+        Self::Junk,
+        Self::Liars,
     ];
 
     /// The name on the command line.
@@ -96,6 +109,10 @@ impl Scenario {
             Self::Crews => "crews",
             Self::Growth => "growth",
             Self::Week => "week",
+            Self::Volunteers => "volunteers",
+            Self::Backlog => "backlog",
+            Self::Junk => "junk",
+            Self::Liars => "liars",
         }
     }
 
@@ -110,7 +127,7 @@ impl Scenario {
             Self::Flood => 30,
             Self::Joiner | Self::Parrots | Self::Growth => 20,
             Self::Views => 7,
-            Self::Week => 5,
+            Self::Week | Self::Volunteers | Self::Backlog | Self::Junk | Self::Liars => 5,
         }
     }
 
@@ -127,7 +144,11 @@ impl Scenario {
             Self::Parrots => parrots::play(seed, nodes).and(comparisons::play(seed, 3, 2)),
             Self::Crews => crews::play(seed, nodes),
             Self::Growth => growth::play(seed, nodes),
-            Self::Week => week::play(seed, nodes),
+            Self::Week => Week::of(nodes).play(seed),
+            Self::Volunteers => Week { volunteers: 25, ..Week::of(nodes) }.play(seed),
+            Self::Backlog => Week { stress: Some(Stress::Backlog), ..Week::of(nodes) }.play(seed),
+            Self::Junk => Week { stress: Some(Stress::Flood), ..Week::of(nodes) }.play(seed),
+            Self::Liars => Week { stress: Some(Stress::Liars), ..Week::of(nodes) }.play(seed),
         }
     }
 }

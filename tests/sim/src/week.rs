@@ -1,20 +1,22 @@
-//! A week of a whole registry, followed by operators who can build only a tenth of it.
+//! A week of a whole registry with a watch list, followed by operators who can each build only a tenth of it.
 //!
-//! Each operator runs the node's real scheduler and its real pauses. The queue's files, the watch, git and the builds are modelled. An
-//! alert is modelled as a quorum of rebuilds that object, because other scenarios try the gossip and the tally.
+//! Each operator runs the node's real scheduler, its real pauses and its real limits on calls. The queue's files, the watch, git and the
+//! builds are modelled. An alert is modelled as a quorum of rebuilds that object, because other scenarios try the gossip and the tally.
 
+mod calls;
 mod operator;
+mod promises;
 mod registry;
 mod rules;
 
-use quorate_schedule::{List, Scheduler};
+use quorate_schedule::{Role, Scheduler};
 
-use crate::invariants::BrokenPromise;
-use crate::measurements::Unit;
 use crate::random::Random;
 use crate::scenario::Report;
-use operator::{Operator, Record};
-use registry::{Content, Host, Registry};
+use calls::Calls;
+use operator::{END, Operator};
+use promises::Outcome;
+use registry::Registry;
 use rules::{Rules, SingleLimit};
 
 /// The number of a release.
@@ -23,60 +25,72 @@ type Id = [u8; 4];
 const HOUR: i64 = 3600;
 const DAY: i64 = 24 * HOUR;
 
-/// The least share of builds that must be part of a quorum, in thousandths.
-const USEFUL_BUILDS_MIN: u64 = 800;
-
-/// Plays the week with the node's scheduler.
-pub fn play(seed: u64, operators: usize) -> Report {
-    play_with::<Scheduler<Id>>(seed, operators)
+/// Who takes part in the week, and what they are up against.
+#[derive(Clone, Copy, Debug)]
+pub struct Week {
+    /// The operators who vote.
+    pub voters: usize,
+    /// The honest volunteers. Each builds half as fast as a voter.
+    pub volunteers: usize,
+    /// What competes with the listed releases.
+    pub stress: Option<Stress>,
 }
 
-/// Plays the week with a queue that has one limit, builds the oldest job first, and never pauses the watch. It must break promises.
-pub fn play_with_single_limit(seed: u64, operators: usize) -> Report {
-    play_with::<SingleLimit>(seed, operators)
+/// Work that must not delay a new listed release.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Stress {
+    /// The week begins with a new list of 20,000 packages.
+    Backlog,
+    /// Somebody uploads 10,000 flagged releases a day.
+    Flood,
+    /// A hundred volunteers report mismatches for honest releases.
+    Liars,
 }
 
-fn play_with<R: Rules>(seed: u64, operators: usize) -> Report {
-    let mut random = Random::new(seed);
-    let registry = Registry::new(&mut random);
-    let quorum = operators / 2 + 1;
-    // The others are no quorum without at least one operator that has had an outage.
-    let records: Vec<_> = (0..operators).map(|number| Operator::<R>::new(&registry, random.split(), number < quorum).run()).collect();
-
-    let mut report = Report::default();
-    let mut expect_none = |promise, count: usize| {
-        report.broken.extend((count > 0).then(|| BrokenPromise { promise, how: format!("{count} exceptions") }));
-    };
-    let readable = || registry.releases.iter().enumerate().filter(|(_, release)| release.host != Host::Gone);
-    let with = |content| readable().filter(move |(_, release)| release.content == content).map(|(number, _)| number);
-    let votes = |number: usize| records.iter().filter(|record| record.builds[number] > 0).count();
-    let count = |is_wrong: &dyn Fn(&Record) -> bool| records.iter().filter(|record| is_wrong(record)).count();
-
-    expect_none("every_readable_release_is_compared", readable().filter(|(at, _)| count(&|record| !record.is_compared[*at]) > 0).count());
-    let is_wrong = |at: &usize| votes(*at) < quorum || count(&|record| record.builds[*at] > 1) > 0;
-    expect_none("every_visible_hijack_raises_one_alert", with(Content::VisibleHijack).filter(is_wrong).count());
-    let jobs_max: usize = List::ALL.map(List::limit).iter().sum();
-    expect_none("the_queue_is_bounded", count(&|record| record.jobs_max > jobs_max || record.leaked_max > 0));
-    expect_none("a_node_that_is_behind_says_so", count(&|record| record.silent_seconds > 0));
-    expect_none("only_uncompared_releases_pause_the_watch", records[quorum..].iter().filter(|record| record.paused_seconds > 0).count());
-    expect_none("searches_stay_cheap", count(&|record| record.repeated_comparisons > registry.releases.len() / 10));
-    let all_votes = || (0..registry.releases.len()).map(votes);
-    let useful = per_mille(all_votes().filter(|votes| *votes >= quorum).sum(), all_votes().sum());
-    expect_none("builds_add_up_to_quorums", usize::from(useful < USEFUL_BUILDS_MIN));
-
-    let found = per_mille(with(Content::HiddenHijack).filter(|at| votes(*at) >= quorum).count(), with(Content::HiddenHijack).count());
-    report.measurements.number("builds that are part of a quorum", Unit::PerMille, useful);
-    report.measurements.number("hijacks in unchecked code that raise an alert", Unit::PerMille, found);
-    for record in &records {
-        report.measurements.number("most jobs in a queue", Unit::Count, record.jobs_max as u64);
-        report.measurements.number("hours in which the watch was slowed", Unit::Count, record.paused_seconds / 3600);
-        report.measurements.number("repeated comparisons", Unit::Count, record.repeated_comparisons as u64);
+impl Week {
+    /// Returns a week without volunteers and without stress.
+    pub const fn of(voters: usize) -> Self {
+        Self { voters, volunteers: 0, stress: None }
     }
-    report
-}
 
-fn per_mille(part: usize, whole: usize) -> u64 {
-    (1000 * part / whole.max(1)) as u64
+    /// Plays the week with the node's scheduler.
+    pub fn play(self, seed: u64) -> Report {
+        self.play_with::<Scheduler<Id>>(seed)
+    }
+
+    /// Plays the week with a queue that has one limit, and knows neither the watch list nor calls. It must break promises.
+    pub fn play_with_single_limit(self, seed: u64) -> Report {
+        self.play_with::<SingleLimit>(seed)
+    }
+
+    const fn quorum(self) -> usize {
+        self.voters / 2 + 1
+    }
+
+    fn play_with<R: Rules>(self, seed: u64) -> Report {
+        let mut random = Random::new(seed);
+        let registry = Registry::new(&mut random, self.stress);
+        // Volunteers get no calls, so each can play its whole week alone.
+        let play_alone = |_| {
+            let mut volunteer = Operator::<R>::new(&registry, random.split(), Role::Volunteer, true);
+            let mut calls = Calls::new(&registry, 0);
+            (0..END).for_each(|second| volunteer.play(second, &mut calls));
+            volunteer.record
+        };
+        let volunteers: Vec<_> = (0..self.volunteers).map(play_alone).collect();
+        let mut calls = Calls::new(&registry, self.quorum());
+        calls.add_volunteers(&volunteers, if self.stress == Some(Stress::Liars) { 100 } else { 0 });
+        // The others are no quorum without at least one operator that has had an outage.
+        let voter = |number| Operator::<R>::new(&registry, random.split(), Role::Voter, number < self.quorum());
+        let mut voters: Vec<_> = (0..self.voters).map(voter).collect();
+        for second in 0..END {
+            for voter in &mut voters {
+                voter.play(second, &mut calls);
+            }
+        }
+        let voters = voters.into_iter().map(|voter| voter.record).collect();
+        Outcome { week: self, registry: &registry, voters, volunteers }.report()
+    }
 }
 
 /// Returns a random number of seconds below `limit`.

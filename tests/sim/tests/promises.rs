@@ -106,16 +106,32 @@ fn colluders_at_the_threshold_break_the_promises_about_comparisons_and_no_rebuil
 }
 
 #[test]
-fn overloaded_operators_compare_everything_for_a_week_and_build_the_same_releases() {
+fn overloaded_operators_verify_the_list_within_an_hour_and_their_samples_add_up() {
     play_seeds(Scenario::Week, if std::env::var_os("QUORATE_ALL_SEEDS").is_some() { 1..21 } else { 1..2 }, 5);
 }
 
 #[test]
+fn overloaded_operators_find_most_unlisted_hijacks_with_25_volunteers() {
+    play_seeds(Scenario::Volunteers, 1..2, 5);
+}
+
+#[test]
+fn overloaded_operators_delay_no_listed_release_for_a_backlog_a_flood_or_liars() {
+    for scenario in [Scenario::Backlog, Scenario::Junk, Scenario::Liars] {
+        play_seeds(scenario, 1..2, 5);
+    }
+}
+
+#[test]
 fn a_queue_with_a_single_limit_does_not_last_the_week() {
-    let broken: Vec<_> = quorate_sim::week::play_with_single_limit(1, 5).broken.into_iter().map(|broken| broken.promise).collect();
-    for promise in
-        ["every_readable_release_is_compared", "a_node_that_is_behind_says_so", "searches_stay_cheap", "builds_add_up_to_quorums"]
-    {
+    let broken: Vec<_> = quorate_sim::week::Week::of(5).play_with_single_limit(1).broken.into_iter().map(|broken| broken.promise).collect();
+    for promise in [
+        "every_readable_release_is_compared",
+        "a_node_that_is_behind_says_so",
+        "searches_stay_cheap",
+        "listed_releases_have_a_quorum_within_an_hour",
+        "samples_add_up",
+    ] {
         assert!(broken.contains(&promise), "{promise} is not among {broken:?}");
     }
 }

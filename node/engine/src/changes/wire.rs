@@ -190,6 +190,7 @@ async fn body(mut response: Response, ask: &Ask) -> Result<Body, Problem> {
         if (bytes.len() + chunk.len()) as u64 > ask.limit {
             return Err(too_large());
         }
+        quorate_registries::traffic::other_bytes(chunk.len() as u64);
         bytes.extend_from_slice(&chunk);
     }
     if ask.accept != FILE {

@@ -24,6 +24,11 @@ impl Engine {
         self.inspector.refs_digest(package, repositories).await
     }
 
+    /// Returns the version of a package that its package manager would install if the user named none.
+    pub async fn newest_version(&self, package: &Purl) -> Result<String, RebuildError> {
+        Ok(self.inspector.newest_version(package).await?)
+    }
+
     /// Compares `source`, the commit of `package`, with that of the version `from`. Returns `None` if one of the two has no commit.
     pub async fn upgrade(&self, package: &Purl, source: &Source, from: &str) -> Result<Option<Upgrade>, RebuildError> {
         Ok(self.inspector.upgrade(package, source, from).await?)

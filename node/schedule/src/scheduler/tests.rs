@@ -21,7 +21,7 @@ fn job(number: usize, lane: Lane, age: i64) -> Job<Id> {
 }
 
 fn with(jobs: impl IntoIterator<Item = Job<Id>>) -> Scheduler<Id> {
-    let mut scheduler = Scheduler::new([]);
+    let mut scheduler = Scheduler::new(Role::Voter, [0; 32], []);
     jobs.into_iter().for_each(|job| scheduler.add(job, at(0)));
     scheduler
 }
@@ -57,17 +57,22 @@ fn a_listed_package_keeps_one_builder_while_it_is_compared() {
 }
 
 #[test]
-fn failed_jobs_leave_a_place_free_and_never_pause_the_watch() {
+fn failed_jobs_leave_a_place_free() {
     let mut scheduler = with((0..=List::Failed.limit()).map(|number| Job { pause: Some(Pause::Failure), ..job(number, Lane::Feed, 0) }));
     assert_eq!(scheduler.surplus(), Some(([0; 8], List::Failed)));
     assert_eq!(from_fn(|| scheduler.next_comparison(at(0))).count(), BACKGROUND_MAX);
-    assert!(!scheduler.load(at(DAY)).pauses_watch());
 }
 
 #[test]
-fn too_many_uncompared_jobs_pause_the_watch_and_none_is_given_up() {
-    let scheduler = with((0..30_000).map(|number| job(number, Lane::Feed, 0)));
-    assert!(scheduler.load(at(0)).pauses_watch() && scheduler.load(at(0)).is_behind() && scheduler.surplus().is_none());
+fn a_full_list_of_uncompared_jobs_loses_its_oldest_and_delays_no_listed_release() {
+    let limit = List::Uncompared.limit();
+    let mut scheduler = with((1..=limit).map(|number| job(number, Lane::Feed, 0)));
+    assert!(scheduler.load(at(0)).is_behind() && scheduler.surplus().is_none());
+    scheduler.add(Job { turn: at(-1), ..job(0, Lane::Feed, 1) }, at(0));
+    assert_eq!(scheduler.surplus(), Some(([0; 8], List::Uncompared)));
+    let listed = job(limit + 1, Lane::Watched, 30);
+    scheduler.add(listed, at(0));
+    assert_eq!(scheduler.next_comparison(at(0)), Some(listed.id));
     assert_eq!([3600, 3601].map(|seconds| with([job(0, Lane::Feed, 0)]).load(at(seconds)).is_behind()), [false, true]);
 }
 
@@ -84,23 +89,87 @@ fn jobs_that_stand_by_displace_no_build_and_the_least_needed_build_goes_first() 
 }
 
 #[test]
-fn the_order_of_builds_depends_on_the_beacon_and_not_on_when_jobs_arrived() {
-    let order = |beacon: &[u8], step: i64| {
-        let mut scheduler = with([]);
+fn builds_are_made_in_the_order_of_their_classes() {
+    use BuildNeed::{Flagged, Optional, UncheckedChanges};
+    let classes = [
+        (Lane::Watched, 30 * DAY, Flagged, false),
+        (Lane::Asked, 30 * DAY, Optional, false),
+        (Lane::Watched, 30 * DAY, Optional, true),
+        (Lane::Watched, 60, UncheckedChanges, false),
+        (Lane::Watched, DAY, UncheckedChanges, false),
+        (Lane::Watched, 60, Optional, false),
+        (Lane::Feed, DAY, Optional, true),
+        (Lane::Feed, 60, Flagged, false),
+        (Lane::Feed, 60, UncheckedChanges, false),
+        (Lane::Feed, 60, Optional, false),
+    ];
+    let mut scheduler = with([]);
+    for (number, (lane, age, need, is_called)) in classes.into_iter().enumerate() {
+        // Apart from the two classes with two jobs here, the less urgent jobs have waited for longer.
+        let turn = at(if is_called { -20 } else { -i64::try_from(number).unwrap_or_default() });
+        let job = Job { turn, ..job(number, lane, age) };
+        if is_called {
+            scheduler.call(job.id, at(0));
+        }
+        add_compared(&mut scheduler, job, need);
+    }
+    assert!(from_fn(|| scheduler.next_build(ONE)).map(u64::from_be_bytes).eq(0..10));
+}
+
+#[test]
+fn an_uploader_who_knows_one_order_cannot_choose_a_version_that_others_build_late() {
+    let order = |secret: u8, step: i64| {
+        let mut scheduler = Scheduler::new(Role::Voter, [secret; 32], []);
         for (number, time) in (0..50).zip(0..) {
             add_compared(&mut scheduler, Job { turn: at(time * step), ..job(number, Lane::Feed, 0) }, BuildNeed::UncheckedChanges);
         }
-        scheduler.set_beacon(Some(Digest::of(beacon)));
         from_fn(|| scheduler.next_build(ONE)).collect::<Vec<_>>()
     };
-    assert_eq!(order(b"today", 1), order(b"today", -1));
-    assert_ne!(order(b"today", 1), order(b"tomorrow", 1));
+    assert_eq!(order(0, 1), order(0, -1));
+    let chosen = order(0, 1)[49];
+    let early = (1..=200).filter(|secret| order(*secret, 1)[..25].contains(&chosen)).count();
+    assert!((80..=120).contains(&early), "{early} of 200");
+}
+
+#[test]
+fn only_an_unlisted_build_gives_way_and_it_then_goes_last() {
+    let mut scheduler = with([]);
+    let (listed, long, other) = (job(0, Lane::Watched, DAY), job(1, Lane::Feed, 0), job(2, Lane::Feed, 0));
+    for (job, need) in [(listed, BuildNeed::Optional), (long, BuildNeed::Flagged)] {
+        add_compared(&mut scheduler, job, need);
+        assert_eq!(scheduler.next_build(ONE), Some(job.id));
+    }
+    add_compared(&mut scheduler, other, BuildNeed::Flagged);
+    assert!(!scheduler.should_give_way(listed.id, at(DAY)) && !scheduler.should_give_way(long.id, at(DAY)));
+    let new = job(3, Lane::Watched, 0);
+    add_compared(&mut scheduler, new, BuildNeed::UncheckedChanges);
+    assert_eq!([299, 300].map(|seconds| scheduler.should_give_way(long.id, at(seconds))), [false, true]);
+    assert!(!scheduler.should_give_way(listed.id, at(DAY)));
+    assert_eq!([3600, 3601].map(|seconds| scheduler.load(at(seconds)).is_behind()), [false, true]);
+    scheduler.gave_way(long.id, at(300));
+    scheduler.add(long, at(300));
+    assert!(from_fn(|| scheduler.next_build(ONE)).eq([new.id, other.id, long.id]));
+}
+
+#[test]
+fn a_volunteer_compares_only_what_it_would_build_next_and_leaves_the_list_to_the_voters() {
+    let mut scheduler = Scheduler::new(Role::Volunteer, [0; 32], []);
+    for number in 0..100 {
+        scheduler.add(job(number, if number < 99 { Lane::Watched } else { Lane::Feed }, 0), at(0));
+    }
+    let unlisted = job(99, Lane::Feed, 0);
+    assert_eq!([scheduler.next_comparison(at(0)), scheduler.next_build(ONE)], [None, None]);
+    assert!(from_fn(|| scheduler.next_comparison(at(0))).eq([unlisted.id]));
+    scheduler.compared(unlisted.id, BuildNeed::UncheckedChanges, at(0));
+    scheduler.add(unlisted, at(0));
+    assert_eq!(scheduler.next_build(ONE), Some(unlisted.id));
+    assert!(!scheduler.load(at(DAY)).is_behind());
 }
 
 #[test]
 fn a_signed_comparison_outlasts_a_restart_but_not_a_pause() {
     let flagged = job(0, Lane::Feed, 0);
-    let mut scheduler = Scheduler::new([(flagged.id, flagged.turn, BuildNeed::Flagged)]);
+    let mut scheduler = Scheduler::new(Role::Voter, [0; 32], [(flagged.id, flagged.turn, BuildNeed::Flagged)]);
     scheduler.add(flagged, at(0));
     assert_eq!([scheduler.next_comparison(at(0)), scheduler.next_build(ONE)], [None, Some(flagged.id)]);
     scheduler.add(Job { turn: at(60), pause: Some(Pause::Source), ..flagged }, at(60));

@@ -1,5 +1,6 @@
 //! `quorate-node attest build`: rebuilds the public packages that the published file lacks, and writes the findings.
 
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::{Duration, SystemTime};
@@ -50,6 +51,9 @@ pub(crate) struct BuildArgs {
     /// Stop rebuilding after this many seconds, and write the results so far
     #[arg(long, value_name = "S")]
     stop_after: Option<u32>,
+    /// Also rebuild the newest release of each package, and do that first, so that its result is ready before anybody upgrades
+    #[arg(long)]
+    newest: bool,
     /// Internal registry that serves only public packages; can be repeated
     ///
     /// By default, nothing from a registry with credentials or a private address is published.
@@ -83,7 +87,11 @@ pub(super) async fn run(args: &BuildArgs) -> anyhow::Result<ExitCode> {
 /// Returns the findings, and whether they leave nothing to publish. A run without new results still renews or withdraws earlier ones.
 async fn rebuild(args: &BuildArgs, known: KnownProject, deadline: Option<Instant>) -> anyhow::Result<(Findings, bool)> {
     let now = Timestamp::from(SystemTime::now());
-    let packages = privacy::public_packages(known.project.packages()).await;
+    let mut packages = privacy::public_packages(known.project.packages()).await;
+    let mut registries = Registries::new(&args.public_registry, args.audit.sources());
+    let pinned = registries.with_public_registry(&packages).await;
+    let newest = if args.newest { args.audit.newest_releases(&known, &pinned).await? } else { BTreeSet::new() };
+    packages.extend(newest.iter().cloned());
     // The file only decides what is rebuilt and what is dropped. Its host could do as much harm by deleting it, so any key will do.
     let previous = match &args.url {
         Some(url) => fetch_with_own_key(url, now).await.inspect_err(|error| eprintln!("note: all packages are rebuilt: {error}")).ok(),
@@ -93,9 +101,7 @@ async fn rebuild(args: &BuildArgs, known: KnownProject, deadline: Option<Instant
     let kept = published::kept_results(previous.as_ref(), &drop_runs);
     let lasting = kept.values().filter(|result| published::is_lasting(result.result(), args.audit.repeats_failures(), now));
     let lasting = lasting.map(|result| result.artifact().clone()).collect();
-    let mut registries = Registries::new(&args.public_registry, args.audit.sources());
-    let publishable = registries.with_public_registry(&packages).await;
-    let mut results = args.audit.rebuild_unpublished(known, &publishable, lasting, deadline).await?;
+    let mut results = args.audit.rebuild_unpublished(known, &pinned, &newest, lasting, deadline).await?;
     results.retain(|result| published::is_news(result, &kept));
 
     let mut findings = Findings::new(Vec::new());

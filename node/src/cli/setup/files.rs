@@ -12,8 +12,16 @@ use quorate_tlog::VerifierKey;
 use url::Url;
 
 use super::allowed::Allowed;
-use super::npm_feed;
 use super::places::Places;
+
+/// The end of a volunteer's section `[coordinator]`, and limits that suit a machine with other uses.
+const VOLUNTEER: &str = "volunteer = true
+
+[limits]
+# The share of the time in which the node works, and its daily downloads (20 GiB). 0 bytes is no limit.
+processor_percent = 50
+download_bytes_per_day = 21474836480
+";
 
 /// The policy of a node that is in no network yet.
 pub(super) fn own_policy(name: &str, operator: OperatorId) -> String {
@@ -51,6 +59,8 @@ pub(super) fn is_of_network(policy: &str, invitation: &Invitation) -> bool {
 #[derive(Default)]
 pub(super) struct Wishes<'a> {
     pub(super) coordinator: Option<(&'a Invitation, &'a Joined)>,
+    pub(super) is_volunteer: bool,
+    pub(super) follows_requests: bool,
     pub(super) watch: &'a [Purl],
     pub(super) allowed: Allowed,
     pub(super) npm_feed: Option<&'a Url>,
@@ -80,7 +90,14 @@ pub(super) fn configuration(places: &Places, wishes: &Wishes<'_>) -> String {
     }
     if let Some((invitation, joined)) = wishes.coordinator {
         let (submit, peers) = (quoted(invitation.address.as_str()), quoted(joined.mesh.clone()));
-        let _ = write!(text, "\n[coordinator]\nsubmit = {submit}\n\n[mesh]\nbootstrap = {peers}\n");
+        let _ = write!(text, "\n[coordinator]\nsubmit = {submit}\n");
+        let _ = writeln!(
+            text,
+            "# Whether the signers in the network's policy may request rebuilds.\nfollow_requests = {}",
+            wishes.follows_requests
+        );
+        text.push_str(if wishes.is_volunteer { VOLUNTEER } else { "" });
+        let _ = write!(text, "\n[mesh]\nbootstrap = {peers}\n");
     }
     if !wishes.registries.is_empty() {
         text.push_str(
@@ -104,9 +121,14 @@ pub(super) fn configuration(places: &Places, wishes: &Wishes<'_>) -> String {
     let _ =
         writeln!(text, "# Registries that the network may have this node follow whole, such as \"pypi\".\n{}", wishes.allowed.setting());
     if let Some(url) = wishes.npm_feed {
-        let _ = writeln!(text, "\n# The database with npm's change feed.\n[watch.npm]\n{}", npm_feed::setting(url));
+        let _ = writeln!(text, "\n# The database with npm's change feed.\n[watch.npm]\n{}", npm_feed_setting(url));
     }
     text
+}
+
+/// The line of the section `[watch.npm]`.
+pub(super) fn npm_feed_setting(url: &Url) -> String {
+    format!("changes_url = {}", quoted(url.as_str()))
 }
 
 /// A text or a list as it is written in TOML.

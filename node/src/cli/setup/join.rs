@@ -6,7 +6,8 @@ use std::time::{Duration, Instant};
 
 use anyhow::Context as _;
 use quorate_proto::SecretKey;
-use quorate_proto::invitation::{Invitation, Join, Joined};
+use quorate_proto::invitation::{Invitation, Join, Joined, Token};
+use quorate_proto::network::Network;
 use quorate_registries::http::client::client;
 use reqwest::{Response, StatusCode};
 use serde::Deserialize;
@@ -41,7 +42,7 @@ struct Hint {
 pub(super) async fn join(invitation: &Invitation, name: &str, root: &SecretKey) -> Result<Joined, JoinError> {
     let join = Join { operator: root.operator_id(), name: name.to_owned(), token: invitation.token };
     let request = join.sign(root).into_bytes();
-    let url = format!("{}/api/v1/join", invitation.address);
+    let url = format!("{}/api/v1/{}", invitation.address, if invitation.token == Token::OF_VOLUNTEERS { "volunteers" } else { "join" });
     let client = client(ANSWER_MAX).context("preparing requests")?;
     let began = Instant::now();
     let mut is_accepted = false;
@@ -65,13 +66,8 @@ pub(super) async fn join(invitation: &Invitation, name: &str, root: &SecretKey) 
             Ok((_, answer)) => return Err(anyhow::anyhow!("the coordinator failed: {}", hint(answer).await).into()),
             Err(error) => {
                 may_have_arrived |= !error.is_connect();
-                let error = anyhow::Error::new(error).context(format!("asking {}", invitation.address));
-                if format!("{error:#}").contains("UnknownIssuer") {
-                    let advice = "this machine does not trust the coordinator's certificate authority: pass --authorities FILE";
-                    return Err(error.context(advice).into());
-                }
-                if !may_retry {
-                    return Err(error.context("the coordinator does not answer: check its address, and run this command again").into());
+                if !may_retry || is_untrusted(&error) {
+                    return Err(unanswered(error, &invitation.address).into());
                 }
             }
         }
@@ -80,6 +76,28 @@ pub(super) async fn join(invitation: &Invitation, name: &str, root: &SecretKey) 
         }
         tokio::time::sleep(ASK_EVERY).await;
     }
+}
+
+/// Returns the invitation that every volunteer uses. Nobody hands it over, so the log's key is the one that the coordinator shows now.
+pub(super) async fn open_invitation(address: &str) -> anyhow::Result<Invitation> {
+    let asked = client(ANSWER_MAX).context("preparing requests")?.get(format!("{address}/api/v1/network")).send().await;
+    let answer = asked.map_err(|error| unanswered(error, address))?;
+    anyhow::ensure!(answer.status().is_success(), "the coordinator takes no volunteers now: {}", hint(answer).await);
+    let network: Network = answer.json().await.with_context(|| format!("{address} does not answer as a coordinator does"))?;
+    Ok(Invitation { token: Token::OF_VOLUNTEERS, name: None, address: address.to_owned(), log: network.log })
+}
+
+fn is_untrusted(error: &reqwest::Error) -> bool {
+    format!("{error:?}").contains("UnknownIssuer")
+}
+
+fn unanswered(error: reqwest::Error, address: &str) -> anyhow::Error {
+    let advice = if is_untrusted(&error) {
+        "this machine does not trust the coordinator's certificate authority: pass --authorities FILE"
+    } else {
+        "the coordinator does not answer: check its address, and run this command again"
+    };
+    anyhow::Error::new(error).context(format!("asking {address}")).context(advice)
 }
 
 async fn hint(answer: Response) -> String {
@@ -92,8 +110,6 @@ mod tests {
     #![expect(clippy::unwrap_used, reason = "tests")]
     use std::io::{Read as _, Write as _};
     use std::net::TcpListener;
-
-    use quorate_proto::invitation::Token;
 
     use super::*;
 

@@ -129,7 +129,13 @@ impl Places {
             return Ok(());
         }
         let owner = self.service.as_ref().filter(|_| owner == Owner::Node);
-        write_new(path, content, owner).with_context(|| format!("writing `{}`", path.display()))
+        write_new(path, content, 0o644, owner).with_context(|| format!("writing `{}`", path.display()))
+    }
+
+    /// Writes a file that only the node may read. It replaces one from an earlier attempt.
+    pub(super) fn write_secret(&self, path: &Path, content: &[u8]) -> anyhow::Result<()> {
+        let written = quorate_durable::found(fs::remove_file(path)).and_then(|_| write_new(path, content, 0o600, self.service.as_ref()));
+        written.with_context(|| format!("writing `{}`", path.display()))
     }
 
     /// The root key of this name. Makes it if it is missing.
@@ -202,8 +208,8 @@ fn make_folder(folder: &Path, mode: u32, owner: Option<&Account>) -> io::Result<
     owner.map_or(Ok(()), |owner| chown(folder, Some(owner.uid), Some(owner.gid)))
 }
 
-fn write_new(path: &Path, content: &[u8], owner: Option<&Account>) -> io::Result<()> {
-    let draft = Draft::new(parent(path), Access::Mode(0o644))?.write(content)?;
+fn write_new(path: &Path, content: &[u8], mode: u32, owner: Option<&Account>) -> io::Result<()> {
+    let draft = Draft::new(parent(path), Access::Mode(mode))?.write(content)?;
     if let Some(owner) = owner {
         chown(draft.path(), Some(owner.uid), Some(owner.gid))?;
     }
@@ -239,8 +245,8 @@ mod tests {
     fn an_existing_file_is_never_replaced() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("node.toml");
-        write_new(&path, b"first", None).unwrap();
-        assert!(write_new(&path, b"second", None).is_err());
+        write_new(&path, b"first", 0o644, None).unwrap();
+        assert!(write_new(&path, b"second", 0o644, None).is_err());
         assert_eq!(fs::read(&path).unwrap(), b"first");
         assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 1, "nothing is left beside it");
     }

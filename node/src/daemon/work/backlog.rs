@@ -4,7 +4,7 @@ use quorate_schedule::{List, Load, Pause};
 
 use super::{Work, now};
 use crate::daemon::DaemonError;
-use crate::queue::Change;
+use crate::queue::{Change, JobId};
 
 /// The most jobs that one round gives up, so that a very long queue from an earlier release does not stall the node.
 const GIVEN_UP_AT_ONCE: usize = 200;
@@ -15,6 +15,11 @@ const QUEUE_IS_FULL: &str = "the node gave up this job, because its queue was fu
 impl Work {
     pub(in crate::daemon) fn load(&self) -> Load {
         self.scheduler.load(now())
+    }
+
+    /// Moves a job up because somebody has reported a mismatch for its file.
+    pub(in crate::daemon) fn call(&mut self, id: JobId) {
+        self.scheduler.call(id, now());
     }
 
     pub(super) fn follow_queue(&mut self) {
@@ -40,8 +45,8 @@ impl Work {
     pub(super) fn limit_queue(&mut self) -> Result<(), DaemonError> {
         for _ in 0..GIVEN_UP_AT_ONCE {
             let Some((id, list)) = self.scheduler.surplus() else { break };
-            // A job of these lists has a result already, or it is the turn of other operators.
-            if matches!(list, List::Sourceless | List::Standby) {
+            // A job of these lists has a result already, or it is the turn of other operators. A volunteer owes no job to anybody.
+            if matches!(list, List::Sourceless | List::Standby) || self.sample.is_some() {
                 self.jobs.finish(id)?;
             } else {
                 self.jobs.reject(id, QUEUE_IS_FULL.to_owned(), now())?;

@@ -11,10 +11,12 @@ use quorate_proto::Timestamp;
 use quorate_proto::account::Account;
 use quorate_registries::cache::Cache;
 use quorate_registries::cache::memory::MemoryFolder;
+use quorate_registries::private;
 use quorate_schedule::{BuildNeed, Builders};
 use tokio::time::Instant;
 
 use super::comparing::need_after;
+use super::sample::Sample;
 use super::searches::Search;
 use super::{Work, now};
 use crate::comparisons::Ranking;
@@ -23,7 +25,7 @@ use crate::daemon::DaemonError;
 use crate::daemon::builds::{Builds, examine, failure};
 use crate::daemon::moves::Declared;
 use crate::farm::{ACCOUNTS_MAX, Assignment, Builder, Delivery, Places, Remembered, Settled, Stage, Task};
-use crate::queue::{Claim, Completed, Failure, JobId, Lane, Pending, Sourceless};
+use crate::queue::{Claim, Completed, Failure, IS_PRIVATE, JobId, Lane, Pending, Sourceless};
 
 /// How long one round takes jobs from the queue. Thousands in a row may be the share of others.
 const CLAIMING_MAX: Duration = Duration::from_millis(100);
@@ -44,7 +46,7 @@ pub(super) struct Out {
 
 impl Out {
     fn unchanged_search(&self) -> Option<&Search> {
-        self.search.as_ref().filter(|search| search.is_unchanged())
+        self.search.as_ref().filter(|search| search.refs.is_unchanged())
     }
 
     /// Returns how urgent the build is after this comparison. After a search, it is urgent only if the commit has appeared.
@@ -98,10 +100,13 @@ impl Work {
                 }
             }
         }
-        Ok(())
+        self.make_room(config)
     }
 
     fn next_job(&mut self, stage: Stage, config: &Config) -> Option<JobId> {
+        if self.sample.as_ref().is_some_and(Sample::is_full) {
+            return None;
+        }
         if stage == Stage::Account {
             return self.comparing.has_room().then(|| self.scheduler.next_comparison(now()))?;
         }
@@ -116,28 +121,41 @@ impl Work {
         let is_from_feed = job.lane == Lane::Feed;
         let mut search = self.searches.get(&job.id).filter(|_| is_from_feed && stage == Stage::Account).cloned();
         if let Some(search) = search.as_mut().filter(|search| search.finding.is_outdated(job, now())) {
-            search.compared_refs = None;
+            search.refs.compared = None;
         }
+        let refs = search.as_ref().map(|search| search.refs.clone());
         let compared_in = (stage == Stage::Account).then(|| job.turn());
         self.claims.insert(job.id, Out { claim, awaited_source: job.awaits_source(), compared_in, is_from_feed, search, own_build: None });
+        // Another process has queued the job, or its name was declared private afterwards.
+        if private::covers(&job.job.package) {
+            return self.end_early(job, Failure::Final(IS_PRIVATE.to_owned()));
+        }
         match with_memory(config, &job.job, |places: &Places<'_>| Ok((places.read()?, places.read_tags()?))) {
             Ok((Remembered { precedent, origin }, tags)) => {
                 let Declared { moves, advisories } = self.moves.known();
                 let (signers, debian) = (self.moves.signers(), self.moves.debian());
                 let assignment = Assignment { job: job.job.clone(), moves, precedent, signers, debian };
-                self.farm.offer(job, Task { assignment, origin, tags, advisories }, stage);
+                self.farm.offer(job, Task { assignment, origin, tags, advisories, refs }, stage);
             }
             // Without its memory a worker would take the package for a new one.
-            Err(error) => {
-                let delivery = Delivery::of(Err(Failure::Temporary(format!("cannot read the remembered release: {error}"))));
-                self.ended.push_back(Settled { id: job.id, job: job.job.clone(), builder: None, is_undecided: false, delivery });
-            }
+            Err(error) => self.end_early(job, Failure::Temporary(format!("cannot read the remembered release: {error}"))),
         }
+    }
+
+    fn end_early(&mut self, job: &Pending, failure: Failure) {
+        let delivery = Delivery::of(Err(failure));
+        self.ended.push_back(Settled { id: job.id, job: job.job.clone(), builder: None, is_undecided: false, delivery });
+    }
+
+    /// Returns whether this machine is comparing or building.
+    pub(in crate::daemon) fn is_busy(&self) -> bool {
+        self.accounts.count() + self.builds.count() > 0
     }
 
     /// A node that builds nothing makes no accounts either, so that its key stays away from published files.
     fn has_room(&self, stage: Stage, config: &Config) -> bool {
         match stage {
+            _ if self.is_resting => false,
             Stage::Account => config.build.jobs > 0 && self.accounts.count() < ACCOUNTS_MAX,
             Stage::Build => self.builds.count() < config.build.jobs,
         }
@@ -159,17 +177,15 @@ impl Work {
             if let Some(out) = self.claims.get_mut(&id).filter(|_| stage == Stage::Build) {
                 out.own_build = Some(fence);
             }
-            let search = self.claims.get(&id).and_then(|out| out.search.clone()).filter(|_| stage == Stage::Account);
             self.running(stage).begin(fence, async move {
                 let engine = match engines.with(&task.assignment.debian).await {
                     Ok(engine) => engine,
                     Err(error) => return Delivery::of(Err(failure(error))),
                 };
-                if let Some(search) = search {
-                    search.list(&engine, &task.job().package).await;
-                    if search.is_unchanged() {
-                        return Delivery::of(Err(Failure::Temporary("the repository has not changed".to_owned())));
-                    }
+                if let Some(check) = task.refs.as_ref().filter(|_| stage == Stage::Account)
+                    && let Some(unchanged) = check.run(&engine, &task.job().package).await
+                {
+                    return unchanged;
                 }
                 let Declared { moves, advisories } = moves.current().await;
                 engine.accept_moves(moves);
@@ -187,7 +203,7 @@ impl Work {
             {
                 let need = out.need(&settled);
                 self.scheduler.compared(settled.id, need, now());
-                if let Some((artifact, findings)) = settled.delivery.compared() {
+                if let Some((artifact, findings)) = settled.delivery.compared().filter(|_| self.sample.is_none()) {
                     self.comparing.add(Ranking { job: settled.id, turn, need }, artifact, findings);
                 }
             }
@@ -238,20 +254,22 @@ impl Work {
                 tracing::info!(job = %id, reason = failure.reason(), "the source comparison gave no result; the job keeps its place");
             }
         }
-        if is_urgent { self.make_room(config) } else { Ok(()) }
+        Ok(())
     }
 
     /// Stops the newest build that can give way, if an urgent one has no place. An alert or its withdrawal may depend on the urgent one,
     /// and a node that follows a whole registry is never idle.
     fn make_room(&mut self, config: &Config) -> Result<(), DaemonError> {
-        if self.has_room(Stage::Build, config) || self.farm.wants_job(Stage::Build) {
+        let running: Vec<_> = self.claims.iter().filter_map(|(id, out)| Some((out.own_build?, *id))).collect();
+        // A build that was stopped keeps its place for a moment.
+        if running.len() < config.build.jobs || self.is_resting || self.farm.wants_job(Stage::Build) {
             return Ok(());
         }
-        let builds =
-            self.claims.iter().filter(|(id, _)| self.scheduler.may_interrupt(**id)).filter_map(|(id, out)| Some((out.own_build?, *id)));
+        let builds = running.into_iter().filter(|(_, id)| self.scheduler.should_give_way(*id, now()));
         let Some((fence, id)) = builds.max().filter(|(fence, _)| self.farm.withdraw(*fence)) else { return Ok(()) };
         tracing::info!(job = %id, "a build gives way to an urgent one, and is repeated later");
         self.builds.abort(fence);
+        self.scheduler.gave_way(id, now());
         if let Some(out) = self.claims.remove(&id) {
             self.jobs.give_back(&out.claim, now())?;
         }

@@ -71,9 +71,12 @@ impl Comparing {
         Self { journal, signed, is_submitted, unsigned: VecDeque::new(), warned_at: None }
     }
 
-    /// Queues a comparison for signing.
+    /// Queues a comparison for signing, unless it waits already.
     pub(super) fn add(&mut self, ranking: Ranking, artifact: ArtifactId, findings: ComparisonFindings) {
-        self.unsigned.push_back(Unsigned { ranking, gist: gist(&artifact, &findings), artifact, findings });
+        let gist = gist(&artifact, &findings);
+        if self.unsigned.iter().rfind(|unsigned| unsigned.ranking.job == ranking.job).is_none_or(|latest| latest.gist != gist) {
+            self.unsigned.push_back(Unsigned { ranking, gist, artifact, findings });
+        }
     }
 
     pub(super) fn is_unsigned(&self, job: JobId) -> bool {

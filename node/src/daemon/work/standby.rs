@@ -3,7 +3,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_proto::Digest;
 use quorate_tally::crew::{Duty, Release};
 use tokio::time::Instant;
 
@@ -16,8 +15,7 @@ use crate::queue::{Claim, Pending};
 const CALL_EVERY: Duration = Duration::from_secs(1);
 
 impl Work {
-    pub(in crate::daemon) fn follow_network(&mut self, share: Option<Share>, beacon: Option<Digest>) {
-        self.scheduler.set_beacon(beacon);
+    pub(in crate::daemon) fn set_share(&mut self, share: Option<Share>) {
         self.share = share.map(Arc::new);
     }
 

@@ -59,8 +59,10 @@ impl Played {
         let id = JobId::of(&job);
         let Remembered { precedent, origin } = self.known.clone();
         let assignment = Assignment { job, moves: Vec::new(), precedent, signers: Signers::default(), debian: DebianAddresses::default() };
-        self.dispatch
-            .offer(Offer { id, task: Task { assignment, origin, tags: None, advisories: Arc::default() }, stage, is_checked }, self.now);
+        self.dispatch.offer(
+            Offer { id, task: Task { assignment, origin, tags: None, advisories: Arc::default(), refs: None }, stage, is_checked },
+            self.now,
+        );
     }
 
     fn lease(&mut self, name: &str) -> Option<u64> {
@@ -360,7 +362,7 @@ fn one_worker_cannot_make_the_node_sign_a_flag_or_a_comparison_that_is_checked()
         dispatch.offer(
             Offer {
                 id,
-                task: Task { assignment, origin: None, tags: None, advisories: Arc::default() },
+                task: Task { assignment, origin: None, tags: None, advisories: Arc::default(), refs: None },
                 stage: Stage::Account,
                 is_checked,
             },

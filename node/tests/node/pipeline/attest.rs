@@ -12,7 +12,9 @@ use quorate_tests::project::{Reply, Server};
 use serde_json::{Value, json};
 
 use super::audit::{release_in, serve};
-use super::index::Index;
+use super::history::{PURE, ago, committed, source, wheel};
+use super::index::{Answer, Index};
+use super::release::git;
 
 const NODE: &str = env!("CARGO_BIN_EXE_quorate-node");
 const GITHUB: &str = "deploy/github/attest.yml";
@@ -241,4 +243,26 @@ fn on_gitlab_only_a_schedule_of_the_protected_default_branch_starts_a_job() {
     for job in [build, sign] {
         assert_eq!((&job["cache"], &job["inherit"]["default"]), (&json!([]), &json!(["tags"])));
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_newest_release_of_a_dependency_is_published_once_before_the_team_pins_it() {
+    let (mut team, mut index) = (Team::new("demo==1.0\n").await, Index::new(Vec::new()));
+    for (version, days) in [("1.0", 30), ("1.1", 0)] {
+        committed(&team.path("forge/demo"), &source("example", version, &[]), days + 1);
+        git(&team.path("forge/demo"), &["tag", &format!("v{version}")]);
+        index.add(&format!("demo-{version}-{PURE}.whl"), &ago(days), Answer::Bytes(wheel("example", version, &[])));
+    }
+    team.index = index.without_yanks().start().await;
+    let versions = |publication: &Publication| {
+        let matches = publication.results().filter(|result| result.result().outcome.reproduces());
+        matches.map(|result| result.result().package.version().unwrap().to_owned()).collect::<std::collections::BTreeSet<_>>()
+    };
+    let (pinned, log) = team.pipeline(&team.public_registry());
+    assert_eq!(versions(&pinned), ["1.0".to_owned()].into(), "{log}");
+    let options = format!("--newest {}", team.public_registry());
+    let (newest, log) = team.pipeline(&options);
+    assert_eq!(versions(&newest), ["1.0".to_owned(), "1.1".to_owned()].into(), "{log}");
+    let (an_hour_later, log) = team.pipeline(&options);
+    assert!(log.contains("Wrote 0 unsigned results") && an_hour_later.runs().len() == newest.runs().len(), "{log}");
 }

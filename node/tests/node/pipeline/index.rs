@@ -45,6 +45,7 @@ pub(crate) enum Answer {
 pub(crate) struct Index {
     files: Vec<(String, String, Answer)>,
     address: Option<std::net::SocketAddr>,
+    is_yanked: bool,
     /// The recorded requests.
     pub(crate) counted: Counted,
 }
@@ -52,7 +53,7 @@ pub(crate) struct Index {
 impl Index {
     pub(crate) fn new(files: Vec<(&str, Answer)>) -> Self {
         let files = files.into_iter().map(|(name, answer)| (name.to_owned(), UPLOADED.to_owned(), answer)).collect();
-        Self { files, address: None, counted: Counted::default() }
+        Self { files, address: None, is_yanked: true, counted: Counted::default() }
     }
 
     pub(crate) async fn serve(files: Vec<(&str, Answer)>) -> Self {
@@ -63,6 +64,11 @@ impl Index {
         self.files.push((name.to_owned(), uploaded.to_owned(), answer));
     }
 
+    /// Files are yanked by default, which must not keep a pinned one from being rebuilt.
+    pub(crate) fn without_yanks(self) -> Self {
+        Self { is_yanked: false, ..self }
+    }
+
     pub(crate) async fn start(mut self) -> Self {
         let mut files = BTreeMap::new();
         for (name, uploaded, answer) in &self.files {
@@ -70,7 +76,10 @@ impl Index {
                 Answer::Half(bytes) => format!("http://{}/{name}", halves(bytes.clone()).await),
                 _ => format!("../../files/{name}"),
             };
-            files.insert(name.clone(), Listed { uploaded: uploaded.clone(), url, answer: answer.clone(), served: AtomicUsize::new(0) });
+            files.insert(
+                name.clone(),
+                Listed { uploaded: uploaded.clone(), is_yanked: self.is_yanked, url, answer: answer.clone(), served: AtomicUsize::new(0) },
+            );
         }
         let router = Router::new().route("/simple/{project}/", get(page)).route("/files/{name}", get(file)).with_state(Arc::new(files));
         self.address = Some(listen(self.counted.layer(router)).await);
@@ -80,7 +89,7 @@ impl Index {
     /// An index that answers everything with 500.
     pub(crate) async fn failing() -> Self {
         let router = Router::new().fallback(|| async { StatusCode::INTERNAL_SERVER_ERROR });
-        Self { files: Vec::new(), address: Some(listen(router).await), counted: Counted::default() }
+        Self { address: Some(listen(router).await), ..Self::new(Vec::new()) }
     }
 
     pub(crate) fn url(&self) -> String {
@@ -116,6 +125,7 @@ type Files = Arc<BTreeMap<String, Listed>>;
 
 struct Listed {
     uploaded: String,
+    is_yanked: bool,
     url: String,
     answer: Answer,
     served: AtomicUsize,
@@ -148,7 +158,7 @@ async fn page(State(files): State<Files>, Path(project): Path<String>) -> Respon
         let size = if let Answer::Sized(_, size) = &listed.answer { size.clone() } else { json!(bytes.len()) };
         json!({
             "filename": name, "url": listed.url, "size": size, "upload-time": listed.uploaded,
-            "hashes": { "sha256": Digest::of(bytes).to_hex() }, "yanked": true,
+            "hashes": { "sha256": Digest::of(bytes).to_hex() }, "yanked": listed.is_yanked,
         })
     };
     let entries: Vec<_> = of_project.map(entry).collect();

@@ -8,6 +8,7 @@ mod images;
 mod inputs;
 mod minute;
 mod sharing;
+mod volunteers;
 
 use std::process::Stdio;
 use std::sync::Arc;

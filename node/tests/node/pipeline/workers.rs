@@ -18,9 +18,10 @@ use quorate_tests::wire::Wire;
 use serde_json::{Value, json};
 use tokio::process::Child;
 
+use super::history::{self, PURE, ago, committed, source};
 use super::index::{Answer, Index, UPLOADED};
 use super::provenance::{REPOSITORY, remember_as_before};
-use super::release::{COPY, WHEEL, repository, wheel};
+use super::release::{COPY, WHEEL, git, repository, wheel};
 use super::setup::{Machine, PATIENCE, terminate};
 
 /// A running node with workers.
@@ -342,4 +343,24 @@ async fn workers_that_have_never_seen_an_action_judge_a_moved_tag_by_the_memory_
     until("a result is signed", async || !site.signed().await.is_empty()).await;
     let signed = site.signed().await[0].to_string();
     assert!(signed.contains(&format!("v1.0.0 has moved from {} to {}", &first[..7], &second[..7])), "{signed}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_worker_compares_a_release_without_a_commit_again_only_after_its_repository_has_changed() {
+    let (folder, mut index) = (tempfile::tempdir().unwrap(), Index::new(Vec::new()));
+    committed(&folder.path().join("demo"), &source("example", "1.0", &[]), 30);
+    git(&folder.path().join("demo"), &["tag", "v1.0"]);
+    index.add(&format!("demo-1.0-{PURE}.whl"), &ago(29), Answer::Bytes(history::wheel("example", "1.0", &[])));
+    // At this age, searches are a minute apart, and only every thirtieth is a full comparison.
+    let uploaded = quorate_proto::Timestamp::from(std::time::SystemTime::now() - Duration::from_mins(10)).whole_seconds();
+    let hijacked = history::wheel("example", "1.1", &[("demo/extra.py", "print('not reviewed')\n")]);
+    index.add(&format!("demo-1.1-{PURE}.whl"), &uploaded.to_string(), Answer::Bytes(hijacked));
+    let site = Site::start(Machine::with(folder, index.start().await), "check_percent = 0\n").await;
+    let _workers = [site.worker(&site.invite("one", site.port).await, "one"), site.worker(&site.invite("two", site.port).await, "two")];
+    let job = Job::of("pkg:pypi/demo@1.1".parse().unwrap());
+    Queue::open(&site.machine.path("n/data")).unwrap().enqueue(&job, Lane::Feed).unwrap();
+    let log = |name: &str| fs::read_to_string(site.machine.path(name)).unwrap();
+    until("a search needs no comparison", async || log("node.log").contains("has not appeared package=pkg:pypi/demo@1.1 compared=false"))
+        .await;
+    assert!(log("workers.log").contains("the repository has not changed"));
 }

@@ -172,8 +172,7 @@ impl Inspector {
 
     /// Returns how to pass a token for GitHub, if the inspector clones from there without one.
     pub async fn token_advice(&self) -> Option<String> {
-        let is_cloned = |address: &str| self.services.git.is_cloned(address);
-        self.forges.advice_for_github(is_cloned).await
+        self.forges.advice_for_github(&self.services.git).await
     }
 
     /// Lists the files of a Python release.

@@ -4,10 +4,11 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::Range;
 use std::time::Duration;
 
-use quorate_proto::{Digest, Timestamp};
+use quorate_proto::Timestamp;
 use quorate_schedule::pauses::{self, between};
-use quorate_schedule::{BuildNeed, Comparison, Job, Lane, Pause};
+use quorate_schedule::{BuildNeed, CallLimit, Comparison, Job, Lane, Pause, Role};
 
+use super::calls::{Call, Calls};
 use super::registry::{Content, Registry, UPLOADS_END};
 use super::rules::{Rules, Signed};
 use super::{DAY, HOUR, Id, seconds_below};
@@ -18,22 +19,30 @@ const JOURNAL_MAX: usize = 60_000;
 /// How many releases the watch can read in a second.
 const WATCH_SPEED: usize = 50;
 /// Nodes get some hours for what was uploaded last, and for the pauses after failures.
-const END: i64 = UPLOADS_END + 12 * HOUR;
+pub(super) const END: i64 = UPLOADS_END + 12 * HOUR;
 
 /// What an operator has done.
 #[derive(Default)]
 pub(super) struct Record {
     /// For each release, whether its comparison was signed.
     pub(super) is_compared: Vec<bool>,
-    /// For each release, the number of its finished builds.
-    pub(super) builds: Vec<u8>,
+    /// The second at which each build has ended, by the number of its release.
+    builds: BTreeMap<usize, i64>,
+    pub(super) repeated_builds: usize,
+    /// The day in which the node is down. Empty if it only restarts.
+    pub(super) outage: Range<i64>,
     pub(super) repeated_comparisons: usize,
     pub(super) jobs_max: usize,
     /// The most jobs that the scheduler has had in memory beyond those in the queue.
     pub(super) leaked_max: usize,
-    pub(super) paused_seconds: u64,
     /// The time in which a release had waited for hours without an attempt, and the node did not say that it was behind.
     pub(super) silent_seconds: u64,
+}
+
+impl Record {
+    pub(super) fn built_at(&self, release: usize) -> Option<i64> {
+        self.builds.get(&release).copied()
+    }
 }
 
 /// A job in the queue's files.
@@ -54,7 +63,11 @@ enum Attempt {
 pub(super) struct Operator<'r, R> {
     registry: &'r Registry,
     random: Random,
+    role: Role,
     rules: R,
+    call_limit: CallLimit<Id>,
+    /// How many calls of voters, and of volunteers, the node has read.
+    calls_read: [usize; 2],
     queue: BTreeMap<Id, Stored>,
     /// Paused jobs by the true second at which they wake, because the node moves its pauses when its clock jumps.
     paused: BTreeSet<(i64, Id)>,
@@ -68,21 +81,27 @@ pub(super) struct Operator<'r, R> {
     downtimes: Vec<Range<i64>>,
     /// When the clock is wrong, and by how many seconds.
     wrong_clock: (Range<i64>, i64),
+    /// The last second in which the node has run.
     second: i64,
-    record: Record,
+    pub(super) record: Record,
 }
 
 impl<'r, R: Rules> Operator<'r, R> {
-    pub(super) fn new(registry: &'r Registry, mut random: Random, has_outage: bool) -> Self {
+    pub(super) fn new(registry: &'r Registry, mut random: Random, role: Role, has_outage: bool) -> Self {
         let jump = if random.chance(500) { 2 * HOUR } else { -2 * HOUR };
         let mut period = |length| {
             let start = seconds_below(&mut random, 5 * DAY);
             start..start + length
         };
-        let count = registry.releases.len();
+        let outage = if has_outage { period(DAY) } else { 0..0 };
+        let downtimes = [5, 60, 600].into_iter().map(&mut period).chain([outage.clone()]).collect();
+        let wrong_clock = (period(3 * HOUR), jump);
         Self {
             registry,
-            rules: R::start(std::iter::empty()),
+            role,
+            rules: R::start(role, secret(&mut random), std::iter::empty()),
+            call_limit: CallLimit::default(),
+            calls_read: [0; 2],
             queue: BTreeMap::new(),
             paused: BTreeSet::new(),
             journal: VecDeque::new(),
@@ -90,31 +109,34 @@ impl<'r, R: Rules> Operator<'r, R> {
             building: None,
             cursor: 0,
             untried: BTreeMap::new(),
-            downtimes: [5, 60, 600].into_iter().chain(has_outage.then_some(DAY)).map(&mut period).collect(),
-            wrong_clock: (period(3 * HOUR), jump),
-            second: 0,
-            record: Record { is_compared: vec![false; count], builds: vec![0; count], ..Record::default() },
+            downtimes,
+            wrong_clock,
+            second: -1,
+            record: Record { is_compared: vec![false; registry.releases.len()], outage, ..Record::default() },
             random,
         }
     }
 
-    pub(super) fn run(mut self) -> Record {
-        while self.second < END {
-            if let Some(downtime) = self.downtimes.iter().find(|downtime| downtime.contains(&self.second)) {
-                self.second = downtime.end;
-                self.restart();
-            }
-            self.watch();
-            self.wake();
-            self.finish_work();
-            while let Some(id) = self.rules.surplus() {
-                self.remove(id);
-            }
-            self.begin_work();
-            self.observe();
-            self.second += 1;
+    /// Plays one second.
+    pub(super) fn play(&mut self, second: i64, calls: &mut Calls<'_>) {
+        if self.downtimes.iter().any(|downtime| downtime.contains(&second)) {
+            return;
         }
-        self.record
+        if std::mem::replace(&mut self.second, second) + 1 < second {
+            self.restart(calls);
+        }
+        self.watch();
+        self.wake();
+        if self.role == Role::Voter {
+            self.follow_calls(calls);
+        }
+        self.finish_work(calls);
+        while let Some(id) = self.rules.surplus() {
+            self.untried.remove(&id);
+            self.remove(id);
+        }
+        self.begin_work();
+        self.observe();
     }
 
     fn now(&self) -> Timestamp {
@@ -126,11 +148,14 @@ impl<'r, R: Rules> Operator<'r, R> {
         between(time(self.registry.releases[number(id)].uploaded), self.now())
     }
 
-    fn restart(&mut self) {
+    fn restart(&mut self, calls: &Calls<'_>) {
         let now = self.now();
         self.comparing.clear();
         self.building = None;
-        self.rules = R::start(self.journal.iter().copied());
+        self.rules = R::start(self.role, secret(&mut self.random), self.journal.iter().copied());
+        // The scheduler has forgotten the calls, so the node reads those of voters from the last day again, and all of volunteers.
+        let yesterday = calls.of_voters.partition_point(|call| call.second < self.second - DAY);
+        self.calls_read = [self.calls_read[0].min(yesterday), 0];
         for stored in self.queue.values_mut() {
             stored.compared_at_age = Duration::ZERO;
             self.rules.add(stored.job, now);
@@ -138,22 +163,55 @@ impl<'r, R: Rules> Operator<'r, R> {
     }
 
     fn watch(&mut self) {
-        let now = self.now();
         for _ in 0..WATCH_SPEED {
             let id = self.cursor.to_be_bytes();
             let Some(release) = self.registry.releases.get(number(id)).filter(|release| release.uploaded <= self.second) else { return };
-            self.untried.entry(id).or_insert(self.second);
-            if self.rules.load(now).pauses_watch() {
-                self.record.paused_seconds += 1;
-                return;
+            if release.uploaded >= 0 && self.role == Role::Voter && !self.record.is_compared[number(id)] {
+                self.untried.insert(id, self.second);
             }
-            let released_at = Some(time(release.uploaded));
-            let comparison = Comparison::Required;
-            let job =
-                Job { id, lane: Lane::Feed, kind: "npm", added: now, released_at, turn: now, comparison, pause: None, is_ready: true };
-            self.queue.insert(id, Stored { job, failures: 0, compared_at_age: Duration::ZERO });
-            self.rules.add(job, now);
+            self.enqueue(id, if release.is_listed { Lane::Watched } else { Lane::Feed }, time(release.uploaded));
             self.cursor += 1;
+        }
+    }
+
+    /// Adds a job unless its file has a result, or moves it up.
+    fn enqueue(&mut self, id: Id, lane: Lane, released_at: Timestamp) {
+        let (now, released_at) = (self.now(), Some(released_at));
+        let job = match self.queue.get(&id) {
+            None if self.record.built_at(number(id)).is_none() => Job {
+                id,
+                lane,
+                kind: "npm",
+                added: now,
+                released_at,
+                turn: now,
+                comparison: Comparison::Required,
+                pause: None,
+                is_ready: true,
+            },
+            Some(stored) if lane < stored.job.lane => Job { lane, released_at, ..stored.job },
+            _ => return,
+        };
+        self.queue.insert(id, Stored { job, failures: 0, compared_at_age: Duration::ZERO });
+        // The queue announces a job that is being worked on when it comes back.
+        if self.building.is_none_or(|(_, other)| other != id) && self.comparing.iter().all(|(_, other, _)| *other != id) {
+            self.rules.add(job, now);
+        }
+    }
+
+    fn follow_calls(&mut self, calls: &Calls<'_>) {
+        let now = self.now();
+        for (list, (all, lane)) in [(&calls.of_voters, Lane::Watched), (&calls.of_volunteers, Lane::Feed)].into_iter().enumerate() {
+            while let Some(&Call { release, .. }) = all.get(self.calls_read[list]).filter(|call| call.second <= self.second) {
+                self.calls_read[list] += 1;
+                let id = u32::try_from(release).expect("a week has fewer releases").to_be_bytes();
+                let is_open = calls.is_pending(release) && self.record.built_at(release).is_none();
+                let is_listed = self.registry.releases[release].is_listed;
+                if is_open && if lane == Lane::Feed { !is_listed } else { is_listed || self.call_limit.admits(id, now) } {
+                    self.enqueue(id, lane, now);
+                    self.rules.call(id, now);
+                }
+            }
         }
     }
 
@@ -183,14 +241,17 @@ impl<'r, R: Rules> Operator<'r, R> {
             };
             self.comparing.insert((self.second + seconds, id, attempt));
         }
-        if self.building.is_none() {
-            let next = self.rules.next_build(Digest::from_bytes([(self.second / DAY).to_le_bytes()[0]; 32]));
-            // That is 5,000 builds a day.
-            self.building = next.map(|id| (self.second + 5 + seconds_below(&mut self.random, 25), id));
+        if self.building.is_none()
+            && let Some(id) = self.rules.next_build()
+        {
+            // That is 5,000 builds a day for a voter. A build ends at once if its repository cannot be read.
+            let seconds = (5 + seconds_below(&mut self.random, 25)) * if self.role == Role::Voter { 1 } else { 2 };
+            let is_readable = self.registry.can_read(self.registry.releases[number(id)], self.second);
+            self.building = Some((self.second + if is_readable { seconds } else { 1 }, id));
         }
     }
 
-    fn finish_work(&mut self) {
+    fn finish_work(&mut self, calls: &mut Calls<'_>) {
         while let Some(&(_, id, attempt)) = self.comparing.first().filter(|(end, ..)| *end <= self.second) {
             self.comparing.pop_first();
             self.untried.remove(&id);
@@ -205,7 +266,8 @@ impl<'r, R: Rules> Operator<'r, R> {
         }
         let Some((_, id)) = self.building.take_if(|(end, _)| *end <= self.second) else { return };
         if self.registry.can_read(self.registry.releases[number(id)], self.second) {
-            self.record.builds[number(id)] += 1;
+            self.record.repeated_builds += usize::from(self.record.builds.insert(number(id), self.second).is_some());
+            calls.vote(number(id), self.second);
             self.remove(id);
         } else {
             self.pause(id, Pause::Failure);
@@ -223,11 +285,13 @@ impl<'r, R: Rules> Operator<'r, R> {
         self.rules.compared(id, need, self.now());
         if std::mem::replace(&mut self.record.is_compared[number(id)], true) {
             self.record.repeated_comparisons += usize::from(content == Content::NoCommit);
-        } else {
+        } else if self.role == Role::Voter {
             self.journal.push_back((id, job.turn, need));
             self.journal.drain(..self.journal.len().saturating_sub(JOURNAL_MAX));
         }
-        if content == Content::NoCommit {
+        if content == Content::NoCommit && self.role == Role::Volunteer {
+            self.remove(id);
+        } else if content == Content::NoCommit {
             self.queue.insert(id, Stored { job, failures: 0, compared_at_age: self.age(id) });
             self.pause(id, Pause::Source);
         } else {
@@ -259,6 +323,10 @@ impl<'r, R: Rules> Operator<'r, R> {
         let is_at_work = self.untried.keys().next().is_some_and(|id| self.comparing.iter().any(|(_, other, _)| other == id));
         self.record.silent_seconds += u64::from(is_behind && !is_at_work && !self.rules.load(self.now()).is_behind());
     }
+}
+
+fn secret(random: &mut Random) -> [u8; 32] {
+    std::array::from_fn(|_| random.draw().to_le_bytes()[0])
 }
 
 fn number(id: Id) -> usize {

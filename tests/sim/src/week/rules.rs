@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorate_proto::{Digest, Timestamp};
-use quorate_schedule::{BuildNeed, Builders, Job, Load, Scheduler};
+use quorate_proto::Timestamp;
+use quorate_schedule::{BuildNeed, Builders, Job, Load, Role, Scheduler};
 
 use super::Id;
 
@@ -14,12 +14,13 @@ pub(super) trait Rules {
     /// Whether a search lists the refs before it compares a release again.
     const LISTS_REFS: bool;
 
-    fn start(journal: impl Iterator<Item = Signed>) -> Self;
+    fn start(role: Role, secret: [u8; 32], journal: impl Iterator<Item = Signed>) -> Self;
     fn add(&mut self, job: Job<Id>, now: Timestamp);
+    fn call(&mut self, id: Id, now: Timestamp);
     fn remove(&mut self, id: Id);
     fn compared(&mut self, id: Id, need: BuildNeed, now: Timestamp);
     fn next_comparison(&mut self, now: Timestamp) -> Option<Id>;
-    fn next_build(&mut self, beacon: Digest) -> Option<Id>;
+    fn next_build(&mut self) -> Option<Id>;
     fn surplus(&self) -> Option<Id>;
     fn load(&self, now: Timestamp) -> Load;
     fn job_count(&self) -> usize;
@@ -28,8 +29,12 @@ pub(super) trait Rules {
 impl Rules for Scheduler<Id> {
     const LISTS_REFS: bool = true;
 
-    fn start(journal: impl Iterator<Item = Signed>) -> Self {
-        Self::new(journal)
+    fn start(role: Role, secret: [u8; 32], journal: impl Iterator<Item = Signed>) -> Self {
+        Self::new(role, secret, journal)
+    }
+
+    fn call(&mut self, id: Id, now: Timestamp) {
+        self.call(id, now);
     }
 
     fn add(&mut self, job: Job<Id>, now: Timestamp) {
@@ -48,8 +53,7 @@ impl Rules for Scheduler<Id> {
         self.next_comparison(now)
     }
 
-    fn next_build(&mut self, beacon: Digest) -> Option<Id> {
-        self.set_beacon(Some(beacon));
+    fn next_build(&mut self) -> Option<Id> {
         self.next_build(Builders { free: 1, can_compare: true })
     }
 
@@ -94,7 +98,9 @@ impl SingleLimit {
 impl Rules for SingleLimit {
     const LISTS_REFS: bool = false;
 
-    fn start(journal: impl Iterator<Item = Signed>) -> Self {
+    fn call(&mut self, _id: Id, _now: Timestamp) {}
+
+    fn start(_role: Role, _secret: [u8; 32], journal: impl Iterator<Item = Signed>) -> Self {
         Self { compared: journal.map(|(id, turn, need)| (id, (turn, need))).collect(), ..Self::default() }
     }
 
@@ -122,7 +128,7 @@ impl Rules for SingleLimit {
         self.comparisons.last().copied().map(|id| self.hand_out(id))
     }
 
-    fn next_build(&mut self, _beacon: Digest) -> Option<Id> {
+    fn next_build(&mut self) -> Option<Id> {
         let &(need, id) = self.builds.first()?;
         (need.0 == BuildNeed::Flagged || self.comparisons.is_empty()).then(|| self.hand_out(id))
     }

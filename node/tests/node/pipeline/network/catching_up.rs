@@ -40,3 +40,34 @@ async fn a_newcomer_builds_earlier_releases_of_the_list_and_accusations_first() 
     peer::take(&feeds, &accusations);
     logged(&machine, "alpha", "build begins package=pkg:pypi/old@3").await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_lone_mismatch_becomes_an_alert_although_a_thousand_verdicts_followed_while_the_node_was_down() {
+    let folder = tempfile::tempdir().unwrap();
+    let index = serve(&[release_in(folder.path(), "evil", "", "steal()\n", CODE)]).await;
+    let (machine, mut founders) = (Machine::with(folder, index), [Member::new(1)]);
+    // The policy is written by hand, so it has no `since`, and the node's copy names no log.
+    let entry = machine.run("quorate-node", &format!("setup --yes --dir alpha --name alpha --no-start {}", machine.mirror())).await.out;
+    let policy = format!("{}\n{entry}", policy_v5(2, &founders));
+    let (_coordinator, address) = machine.coordinator_under(|_| policy.clone()).await;
+    let config = read(&machine, "alpha/node.toml").replace("[watch]\n", "[watch]\nfeeds = [\"pypi\"]\n");
+    std::fs::write(machine.path("alpha/node.toml"), format!("{config}\n[coordinator]\nsubmit = \"{address}\"\n")).unwrap();
+    std::fs::write(machine.path("alpha/data/calls.json"), r#"{"format":"quorate-calls/1","index":0}"#).unwrap();
+    let network = Network { machine: &machine, address, client: reqwest::Client::builder().no_proxy().build().unwrap() };
+
+    let addresses: Vec<String> = serde_json::from_value(ready(&machine, "c").await["mesh"].take()).unwrap();
+    let (relay, hijacked) = (Member::new(9), wheel_of("evil", "1.0", "steal()\n"));
+    let feeds = peer::open(&machine.path("relay"), &relay, &founders);
+    peer::take(&feeds, &[founders[0].says(&artifact("evil", "1.0", &hijacked), different("x", "evil/__init__.py"))]);
+    let near = addresses.iter().filter(|address| address.contains("127.0.0.1/tcp")).map(|address| address.parse().unwrap());
+    let _mesh = peer::serve(&feeds, &relay, near.collect());
+    network.verdict(&hijacked, "pending", 1).await;
+    let others: Vec<_> = (0..1_000).map(|number| artifact("other", &number.to_string(), format!("{number}").as_bytes())).collect();
+    peer::take(&feeds, &others.iter().map(|file| founders[0].says(file, identical(file))).collect::<Vec<_>>());
+    until(&machine, "too few verdicts", async || (read(&machine, "coordinator.log").matches("pypi/other@").count() >= 1_000).then_some(()))
+        .await;
+
+    let _node = Ending(start(&machine, "quorate-node", "alpha", "run --config alpha/node.toml"));
+    network.verdict(&hijacked, "suspect", 2).await;
+    assert!(!read(&machine, "alpha.log").contains("pypi/other"), "an unlisted match calls nobody");
+}

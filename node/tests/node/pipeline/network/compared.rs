@@ -68,7 +68,7 @@ async fn everything_is_compared_first_and_the_order_of_builds_survives_a_restart
     Queue::open(&machine.path("alpha/data")).unwrap().finish(quorate_node::queue::JobId::of(&slow)).unwrap();
     let _node = Ending(start(&machine, "quorate-node", "alpha", "run --config alpha/node.toml"));
     let builds = lines_about(&machine, "build begins", 4).await;
-    for (line, release) in builds.iter().zip(["demo@1.3", "demo@1.4", "demo@1.2", "demo@1.1"]) {
+    for (line, release) in builds.iter().zip(["demo@1.4", "demo@1.3", "demo@1.2", "demo@1.1"]) {
         assert!(line.contains(release), "{builds:#?}");
     }
     assert!(!read(&machine, "alpha.log").contains("account begins"), "the journal has the comparisons already");
@@ -145,6 +145,30 @@ async fn a_rebuild_that_objects_is_signed_as_a_comparison_which_no_later_compari
     let signed = lines_about(&machine, "comparison signed", 1).await;
     let answers: Vec<_> = signed.iter().filter_map(|line| line.split('"').nth(1)).collect();
     assert_eq!(answers, ["unchecked", "flagged"], "{}", read(&machine, "alpha.log"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_job_stays_until_the_journal_has_the_comparison_that_restates_its_mismatch() {
+    let folder = tempfile::tempdir().unwrap();
+    let index = serve(&[release_in(folder.path(), "evil", "", "steal()\n", CODE)]).await;
+    let machine = Machine::with(folder, index);
+    machine.run("quorate-node", &format!("setup --yes --dir alpha --name alpha --no-start {}", machine.mirror())).await;
+    let node = Ending(start(&machine, "quorate-node", "alpha", "run --config alpha/node.toml"));
+    ready(&machine, "alpha").await;
+    let journal = machine.path("alpha/data/comparisons");
+    std::fs::remove_dir(&journal).unwrap();
+    std::fs::write(&journal, "").unwrap();
+    enqueue(&machine, "alpha", "evil@1.0", Lane::Asked);
+    logged(&machine, "alpha", "result signed").await;
+    drop(node);
+    let jobs = async || machine.run("quorate-node", "queue --dir alpha/data --format json").await.out;
+    assert!(jobs().await.contains("\"built\""));
+
+    std::fs::remove_file(&journal).unwrap();
+    let _node = Ending(start(&machine, "quorate-node", "alpha", "run --config alpha/node.toml"));
+    logged(&machine, "alpha", "evil@1.0 answer=\"flagged\"").await;
+    until(&machine, "the job stays", async || jobs().await.is_empty().then_some(())).await;
+    assert!(!read(&machine, "alpha.log").contains(" begins"));
 }
 
 #[tokio::test(flavor = "multi_thread")]

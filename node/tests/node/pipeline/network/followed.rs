@@ -107,7 +107,7 @@ async fn the_owner_is_told_which_feed_needs_an_address_and_the_list_shows_what_i
     let owner = async |words: &str| machine.run("quorate-coordinator", &format!("{words} --config c/coordinator.toml")).await;
     owner("setup --address https://quorate.example --no-start").await;
     for (words, code, expected) in [
-        ("follow npm", 2, "`docs/REPLICATE-API.md`"),
+        ("follow npm", 2, "replication API"),
         ("follow npm https://user:word@registry.example/", 2, "without a password"),
         ("unfollow npm", 2, "does not follow all of npm"),
         ("follow npm https://registry.example/replica", 0, "setup --allow-registries npm"),

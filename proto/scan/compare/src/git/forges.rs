@@ -9,6 +9,7 @@ use quorate_registries::interactive;
 use quorate_registries::secret::redacted;
 use url::Url;
 
+use super::GitAccess;
 use super::address::Forge;
 use super::gh;
 use crate::repository::exchange::Login;
@@ -169,9 +170,14 @@ impl Forges {
         host.login(&gh::token(origin.trim_start_matches("https://")).await?)
     }
 
-    /// Returns how to pass a token for GitHub, if there is none and `is_cloned` says that a repository of that host is cloned.
-    pub(crate) async fn advice_for_github(&self, is_cloned: impl Fn(&str) -> bool) -> Option<String> {
-        if is_cloned(&format!("{GITHUB}/owner/name")) && self.login(GITHUB).await.is_none() { token_advice(GITHUB) } else { None }
+    /// Returns whether there is no token for GitHub, although `access` clones that host's repositories.
+    pub async fn lacks_github_token(&self, access: &GitAccess) -> bool {
+        access.is_cloned(&format!("{GITHUB}/owner/name")) && self.login(GITHUB).await.is_none()
+    }
+
+    /// Returns how to pass a token for GitHub, if one is lacking.
+    pub(crate) async fn advice_for_github(&self, access: &GitAccess) -> Option<String> {
+        if self.lacks_github_token(access).await { token_advice(GITHUB) } else { None }
     }
 
     pub(super) fn is_all_public(&self, origin: &str) -> bool {

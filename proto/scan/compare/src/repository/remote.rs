@@ -271,8 +271,10 @@ impl Repository {
             fetched = call.text() => fetched.map(drop),
             () = self.outgrown(COPY_BYTES_MAX.min(before + limits.growth_bytes)) => Err(too_large()),
         };
+        let growth_bytes = self.size_bytes().await.saturating_sub(before);
+        traffic::other_bytes(growth_bytes);
         let fetched = match fetched {
-            Err(GitError::TooLong { command, .. }) if self.size_bytes().await < before + STALLED_BYTES_MAX => {
+            Err(GitError::TooLong { command, .. }) if growth_bytes < STALLED_BYTES_MAX => {
                 exchange::note_stall();
                 Err(GitError::Forge { command, message: "the forge has sent almost nothing within the time limit".to_owned() })
             }
