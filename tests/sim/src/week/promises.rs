@@ -2,8 +2,8 @@
 
 use quorate_schedule::List;
 
-use super::operator::Record;
-use super::registry::{Content, Host, Registry, Release, UPLOADS_END};
+use super::operator::{END, Record};
+use super::registry::{Content, Host, Registry, Release};
 use super::{HOUR, Stress, Week};
 use crate::invariants::BrokenPromise;
 use crate::measurements::Unit;
@@ -32,6 +32,10 @@ impl Outcome<'_> {
         let prompt = self.share(|release| self.needs_prompt_quorum(release), |at| self.has_prompt_quorum(at));
         let listed = self.share(|release| is_hidden(release) && release.is_listed, |at| self.has_quorum(at));
         let unlisted = self.share(|release| is_hidden(release) && !release.is_listed, |at| self.has_quorum(at));
+        // A hijack is as likely to be built as any other release with unchecked changes. A week has only 330 of them, so their share
+        // varies by five percentage points between seeds, while this one hardly does.
+        let is_sampled = |release: Release| matches!(release.content, Content::Unchecked | Content::HiddenHijack) && !release.is_listed;
+        let sampled = self.share(is_sampled, |at| self.is_built_before(at, END - HOUR));
         let shared = self.releases(|release| release.is_listed || release.content == Content::VisibleHijack).map(|at| self.votes(at));
         let shared: Vec<_> = shared.collect();
         let useful = per_mille(shared.iter().filter(|votes| **votes >= self.week.quorum()).sum(), shared.iter().sum());
@@ -39,7 +43,7 @@ impl Outcome<'_> {
         let mut exceptions = self.exceptions();
         exceptions.push(("listed_releases_have_a_quorum_within_an_hour", usize::from(prompt < PROMPT_QUORUMS_MIN)));
         exceptions.push(("builds_add_up_to_quorums", usize::from(useful < USEFUL_BUILDS_MIN)));
-        exceptions.push(("samples_add_up", usize::from(unlisted < self.found_min())));
+        exceptions.push(("samples_add_up", usize::from(sampled < self.found_min())));
         let broken = exceptions.into_iter().filter(|(_, count)| *count > 0);
         let broken = broken.map(|(promise, count)| BrokenPromise { promise, how: format!("{count} exceptions") }).collect();
 
@@ -51,6 +55,7 @@ impl Outcome<'_> {
             ("hijacks in unchecked code that raise an alert", self.share(is_hidden, |at| self.has_quorum(at))),
             ("the same, of unlisted packages", unlisted),
             ("the same, weighted by downloads", weighted),
+            ("unlisted releases with unchecked changes that somebody has built", sampled),
         ] {
             report.measurements.number(name, Unit::PerMille, share);
         }
@@ -68,10 +73,7 @@ impl Outcome<'_> {
         let has_time = matches!(self.week.stress, None | Some(Stress::Liars));
         let is_reached = |release: Release| release.uploaded >= 0 && (release.is_listed || has_time);
         let is_unseen = |at: &usize| voters(&|record| !record.is_compared[*at] && record.built_at(*at).is_none()) > 0;
-        let is_found = |at: &usize| {
-            let mut records = self.voters.iter().chain(&self.volunteers);
-            records.any(|record| record.built_at(*at).is_some_and(|second| second < UPLOADS_END))
-        };
+        let is_found = |at: &usize| self.is_built_before(*at, END - HOUR);
         let with = |content| self.releases(move |release| release.content == content && is_reached(release));
         let jobs_max = List::ALL.map(List::limit).iter().sum::<usize>();
         vec![
@@ -85,7 +87,7 @@ impl Outcome<'_> {
         ]
     }
 
-    /// Returns the least share of hijacks in the unchecked code of unlisted packages that must raise an alert, in thousandths.
+    /// Returns the least share of unlisted releases with unchecked changes that somebody must build, in thousandths.
     fn found_min(&self) -> u64 {
         match self.week.voters + self.week.volunteers {
             _ if self.week.stress.is_some() => 0,
@@ -111,6 +113,10 @@ impl Outcome<'_> {
     fn has_prompt_quorum(&self, at: usize) -> bool {
         let end = self.registry.releases[at].uploaded + HOUR;
         self.voters.iter().filter(|record| record.built_at(at).is_some_and(|second| second <= end)).count() >= self.week.quorum()
+    }
+
+    fn is_built_before(&self, at: usize, end: i64) -> bool {
+        self.voters.iter().chain(&self.volunteers).any(|record| record.built_at(at).is_some_and(|second| second < end))
     }
 
     fn has_quorum(&self, at: usize) -> bool {

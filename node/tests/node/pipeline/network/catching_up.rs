@@ -1,5 +1,7 @@
 //! A real node joins a real coordinator, whose founders have judged some releases. Their results come from this process.
 
+use quorate_normalize::{Input, Limits};
+use quorate_proto::result::Outcome;
 use quorate_tests::accounts::policy_v5;
 use quorate_tests::{Member, artifact, different, identical};
 
@@ -58,7 +60,12 @@ async fn a_lone_mismatch_becomes_an_alert_although_a_thousand_verdicts_followed_
     let addresses: Vec<String> = serde_json::from_value(ready(&machine, "c").await["mesh"].take()).unwrap();
     let (relay, hijacked) = (Member::new(9), wheel_of("evil", "1.0", "steal()\n"));
     let feeds = peer::open(&machine.path("relay"), &relay, &founders);
-    peer::take(&feeds, &[founders[0].says(&artifact("evil", "1.0", &hijacked), different("x", "evil/__init__.py"))]);
+    // Two mismatches make a release suspect only if both operators have rebuilt the same file.
+    let (file, mut mismatch) = (artifact("evil", "1.0", &hijacked), different("x", "evil/__init__.py"));
+    let input = Input { published: &hijacked, rebuilt: &wheel_of("evil", "1.0", CODE), file_name: file.slot.file.as_str() };
+    let Outcome::Different { rebuilt, .. } = &mut mismatch else { unreachable!() };
+    rebuilt.normal = quorate_normalize::compare(&input, &Limits::default()).unwrap().rebuilt.shared();
+    peer::take(&feeds, &[founders[0].says(&file, mismatch)]);
     let near = addresses.iter().filter(|address| address.contains("127.0.0.1/tcp")).map(|address| address.parse().unwrap());
     let _mesh = peer::serve(&feeds, &relay, near.collect());
     network.verdict(&hijacked, "pending", 1).await;

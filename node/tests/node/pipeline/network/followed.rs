@@ -115,7 +115,7 @@ async fn the_owner_is_told_which_feed_needs_an_address_and_the_list_shows_what_i
         ("unfollow npm", 0, "nodes stop following"),
         ("follow npm", 0, "read the feed at https://registry.example/replica"),
         ("follow maven", 0, "nodes derive the address"),
-        ("feed golang https://registry.example/index", 0, "all of golang"),
+        ("feed golang https://registry.example/index", 0, "read the feed of golang"),
         ("debian snapshot https://registry.example/snapshot", 0, "as Debian's snapshot"),
         ("debian buildinfo http://registry.example/", 0, "nodes take only HTTPS addresses"),
         ("debian buildinfo", 0, ""),

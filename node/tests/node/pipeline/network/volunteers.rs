@@ -91,8 +91,8 @@ async fn a_node_that_follows_requests_accepts_a_new_signer_and_the_responder_see
     };
     until(&machine, "no node accepts the signer", have_reported).await;
 
-    let order =
-        machine.run("quorate", &format!("incident order good==1.0 --key team.key --reason test --yes --server {}", network.address)).await;
+    let options = format!("--key team.key --reason test --yes --policy c/data/policy.toml --server {}", network.address);
+    let order = machine.run("quorate", &format!("incident order good==1.0 {options}")).await;
     assert!(order.out.contains("1 of 2 operators follow") && order.out.contains("not bravo: it does not accept this signer"), "{order:?}");
     logged(&machine, "alpha", "ordered release queued").await;
 }
