@@ -1,8 +1,11 @@
 """Measures how soon a new network with a full watch list raises its alerts, with the settings that `setup` writes.
 
-The list has 20,000 npm entries. Some are pinned releases that need a build, which are the backlog. The others name no repository, so
-their comparison decides. A payload in generated code is uploaded for a listed package while the backlog waits. After the backlog,
-another one is uploaded for an unlisted package, before the voters follow the whole registry, so that only the volunteer sees it.
+Each measurement has a network of its own, whose list has 20,000 npm entries.
+
+- `listed`: some entries are pinned releases that need a build. The others name no repository, so their comparison decides. A payload in
+  generated code is uploaded for a listed package while this backlog waits.
+- `volunteer`: the registry lacks the listed packages, so there is no backlog, behind which a volunteer's call would wait. The payload is
+  uploaded for an unlisted package before the voters follow the whole registry, so that only the volunteer sees it.
 
 It fails if an alert does not come, if the first one comes after the backlog, or if an honest release raises one.
 """
@@ -27,6 +30,7 @@ from world import DAY, Upload, World, tarball
 
 VOTERS = ("alpha", "bravo", "charlie")
 LIST_LENGTH = 20_000
+BACKLOG_BUILDS = 40
 # An alert may wait for the commitments of other operators and for the grace period.
 ALERT_SECONDS_MAX = 3600
 
@@ -63,36 +67,36 @@ def await_alert(world: World, name: str) -> float:
     return alerts()[0]
 
 
-def write_list(network: Network, world: World, backlog: list[str]) -> Path:
-    plain = [f"plain-{number}" for number in range(LIST_LENGTH - len(backlog) - 1)]
-    for name in plain:
-        files = {"package.json": json.dumps({"name": name, "version": "1.0.0"})}
-        world.uploads[name] = [Upload("1.0.0", time.time() - 90 * DAY, tarball(files))]
-    path = network.folder / "list.txt"
-    path.write_text("".join(f"pkg:npm/{entry}\n" for entry in ["listed", *backlog, *plain]))
-    return path
-
-
-def measure(network: Network, world: World, backlog_length: int) -> bool:
-    listed, unlisted = generated(world, "listed"), generated(world, "unlisted")
-    backlog = [f"{generated(world, f'old-{number}').name}@{VERSIONS[-2][0]}" for number in range(backlog_length)]
+def start_voters(network: Network, world: World, entries: list[str]) -> list[str]:
+    """Starts the voters with a full list that begins with `entries`. Returns the names that fill it."""
     for node in VOTERS:
         network.join(node, "--allow-registries", "npm")
+    others = [f"plain-{number}" for number in range(LIST_LENGTH - len(entries))]
+    (network.folder / "list.txt").write_text("".join(f"pkg:npm/{entry}\n" for entry in [*entries, *others]))
     network.owner("watch", "feed", "npm", f"{world.url}/feed/npm/")
-    network.owner("watch", "add", str(write_list(network, world, backlog)))
+    return others
+
+
+def of_listed(network: Network, world: World) -> bool:
+    listed = generated(world, "listed")
+    backlog = [f"{generated(world, f'old-{number}').name}@{VERSIONS[-2][0]}" for number in range(BACKLOG_BUILDS)]
+    for name in start_voters(network, world, ["listed", *backlog]):
+        files = {"package.json": json.dumps({"name": name, "version": "1.0.0"})}
+        world.uploads[name] = [Upload("1.0.0", time.time() - 90 * DAY, tarball(files))]
+    network.owner("watch", "add", str(network.folder / "list.txt"))
     wait("the first verdict of the backlog", lambda: any(map(network.is_confirmed, backlog)))
 
     began = upload_hijack(world, listed)
     goals = [report("seconds from the upload of a listed hijack to its alert", await_alert(world, "listed") - began, ALERT_SECONDS_MAX)]
     goals.append(report(f"of {len(backlog)} old releases were verified by then", sum(map(network.is_confirmed, backlog)), len(backlog) - 1))
-    wait("the end of the backlog", lambda: all(map(network.is_confirmed, backlog)), ALERT_SECONDS_MAX)
-
-    goals.append(by_volunteer(network, world, unlisted))
     goals.append(report("alerts about honest releases", sum("listed@" not in str(sent["data"]) for _, sent in world.messages), 0))
     return all(goals)
 
 
-def by_volunteer(network: Network, world: World, package: Package) -> bool:
+def by_volunteer(network: Network, world: World) -> bool:
+    package = generated(world, "unlisted")
+    start_voters(network, world, [])
+    network.owner("watch", "add", str(network.folder / "list.txt"))
     network.owner("volunteer", "allow")
     network.set_up("helper", "--volunteer", network.url, "--name", "helper")
     # Until the network follows npm, only a setting of its own makes the volunteer read the whole feed.
@@ -112,18 +116,26 @@ def by_volunteer(network: Network, world: World, package: Package) -> bool:
     return report("seconds from the upload of a hijack that only the volunteer sees to its alert", seconds, ALERT_SECONDS_MAX)
 
 
-def main() -> int:
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("programs", type=Path, help="the directory of the programs")
-    parser.add_argument("--backlog", type=int, default=40, help="the number of old releases that need a build")
-    options = parser.parse_args()
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit("stopped"))
+MEASUREMENTS = {"listed": of_listed, "volunteer": by_volunteer}
+
+
+def measure(name: str, programs: Path) -> bool:
     with ExitStack() as running:
         folder = Path(running.enter_context(tempfile.TemporaryDirectory()))
         # Builds run as another user.
         folder.chmod(0o755)
         world = ListedWorld(folder / "forge")
-        return int(not measure(Network(options.programs.resolve(), folder, world, running), world, options.backlog))
+        return MEASUREMENTS[name](Network(programs, folder, world, running), world)
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("programs", type=Path, help="the directory of the programs")
+    parser.add_argument("--only", choices=MEASUREMENTS, help="make only this measurement")
+    options = parser.parse_args()
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit("stopped"))
+    goals = [measure(name, options.programs.resolve()) for name in MEASUREMENTS if options.only in (None, name)]
+    return int(not all(goals))
 
 
 if __name__ == "__main__":

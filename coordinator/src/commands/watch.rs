@@ -111,8 +111,8 @@ fn change(arguments: &Arguments, config: &Config, key: &SecretKey, state: &State
             let wanted = entries::named(wanted, &arguments.mirror, arguments.actions, entries::Purpose::Add)?;
             let all = wanted.union(&held.packages).count();
             ensure!(all <= WATCHED_MAX, "the list would have {all} entries, and the limit is {WATCHED_MAX}: nothing was changed");
-            report("added", wanted.difference(&held.packages));
-            editor.add(wanted)?;
+            editor.add(wanted).context("nothing was changed")?;
+            report("added", list.packages.difference(&held.packages));
         }
         Command::Remove { unwanted } => {
             let unwanted = entries::named(unwanted, &arguments.mirror, arguments.actions, entries::Purpose::Remove)?;

@@ -78,7 +78,7 @@ pub(crate) enum Refusal {
     NameTaken(String),
     #[error("this key has joined already, as `{0}`: pass `--name {0}`")]
     KeyTaken(String),
-    #[error("this operator is neither in the network's policy nor one of its volunteers: ask its owner")]
+    #[error("this operator is neither in the network's policy nor one of its volunteers: repeat `quorate-node setup`, or ask its owner")]
     Unknown,
     #[error("this volunteer's last report was only a moment ago")]
     TooSoon,
@@ -121,14 +121,14 @@ pub(crate) fn remove(state: &State, operator: OperatorId) -> io::Result<()> {
 
 /// Adds a volunteer. Repeating the request changes nothing.
 pub(crate) fn join(state: &State, policy: &Policy, join: &Join, now: Timestamp) -> Result<(), Refusal> {
-    if !is_open(state)? {
-        return Err(Refusal::Closed);
-    }
     let all = all(state)?;
     let voters = policy.voters().iter().map(|voter| (voter.operator, &voter.name));
     let known: Vec<_> = voters.chain(all.iter().map(|volunteer| (volunteer.operator, &volunteer.name))).collect();
     if let Some((_, name)) = known.iter().find(|(operator, _)| *operator == join.operator) {
         return if **name == join.name { Ok(()) } else { Err(Refusal::KeyTaken((*name).clone())) };
+    }
+    if !is_open(state)? {
+        return Err(Refusal::Closed);
     }
     if known.iter().any(|(_, name)| name.eq_ignore_ascii_case(&join.name)) {
         return Err(Refusal::NameTaken(join.name.clone()));

@@ -120,6 +120,7 @@ pub(crate) async fn run(args: Args) -> anyhow::Result<ExitCode> {
     let path = places.config();
     if path.exists() {
         keep(&places, invitation.map(|invitation| invitation.address).or_else(|| args.volunteer.clone()), &args, feed.as_ref())?;
+        volunteer_again(&places, &args).await?;
     } else {
         make(&places, &args, invitation).await?;
     }
@@ -317,6 +318,18 @@ async fn learn_network(places: &Places, coordinator: &str, policy: &str) -> anyh
 }
 
 /// The operator's root key. Makes it for a new node only: a coordinator must not enrol an operator who has not certified this node.
+/// Repeats a volunteer's request to join, because the coordinator may have removed it. Otherwise the request changes nothing.
+async fn volunteer_again(places: &Places, args: &Args) -> anyhow::Result<()> {
+    let Some(address) = &args.volunteer else { return Ok(()) };
+    let name = choices::name(places, args, None)?;
+    if places.key_file(&name).exists() {
+        join(&join::open_invitation(address).await?, &name, &root_key(places, &name)?).await?;
+    } else {
+        say!("note: if the coordinator has removed this volunteer, put its root key back at {}", places.key_file(&name).display());
+    }
+    Ok(())
+}
+
 fn root_key(places: &Places, name: &str) -> anyhow::Result<RootKey> {
     let certificate = places.data.join("certificate.json");
     if !certificate.exists() {

@@ -16,7 +16,7 @@ const FORMAT: Format = Format { name: "quorate-downloads", version: 1 };
 /// How much rest the node may owe before it takes any, so that comparisons can still run side by side.
 const REST_OWED_MAX: Duration = Duration::from_mins(1);
 
-/// How many bytes a restart may forget.
+/// How many bytes a restart may forget, unless they have reached the limit.
 const UNSAVED_BYTES_MAX: u64 = 1 << 20;
 
 const DAY_SECONDS: i64 = 24 * 60 * 60;
@@ -73,7 +73,11 @@ impl Allowance {
         let day = usage.time.unix_seconds().div_euclid(DAY_SECONDS);
         let earlier = if day == self.downloads.day { self.downloads.bytes } else { 0 };
         self.downloads = Downloads { day, bytes: earlier + (usage.bytes - last.bytes) };
-        if self.limits.download_bytes_per_day.is_some() && self.downloads.bytes.abs_diff(self.saved.bytes) >= UNSAVED_BYTES_MAX {
+        let is_news = |limit: u64| {
+            let (bytes, saved) = (self.downloads.bytes, if self.saved.day == day { self.saved.bytes } else { 0 });
+            bytes.abs_diff(saved) >= UNSAVED_BYTES_MAX || (saved < limit && bytes >= limit)
+        };
+        if self.limits.download_bytes_per_day.is_some_and(is_news) {
             self.saved = self.downloads;
             if let Err(error) = quorate_durable::replace(&self.path, &stored::encode(FORMAT, &self.downloads)) {
                 tracing::warn!(%error, "cannot write `{}`: a restart forgets today's downloads", self.path.display());
@@ -83,6 +87,11 @@ impl Allowance {
 
     pub(super) fn has_used_downloads(&self) -> bool {
         self.limits.download_bytes_per_day.is_some_and(|limit| self.downloads.bytes >= limit)
+    }
+
+    /// Returns whether the network misses the node's votes until midnight. For a volunteer, reaching the limit is no problem.
+    pub(super) fn stops_a_voter(&self) -> bool {
+        !self.limits.is_volunteer && self.has_used_downloads()
     }
 
     pub(super) fn must_rest(&self) -> bool {
@@ -126,7 +135,8 @@ mod tests {
         allowance.note(usage(began, 1, true, 3 << 20));
         assert!(!allowance.must_rest());
         let mut allowance = open();
-        allowance.note(usage(began, 2, true, 2 << 20));
+        allowance.note(usage(began, 2, true, (2 << 20) - 1));
+        allowance.note(usage(began, 3, true, 2 << 20));
         assert!(allowance.must_rest() && open().has_used_downloads());
         allowance.note(usage(began, 86_400, false, 2 << 20));
         assert!(!allowance.must_rest());

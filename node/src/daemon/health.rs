@@ -45,6 +45,8 @@ pub(super) enum Problem {
     Removed,
     #[error("the coordinator does not take this volunteer's results: {0}")]
     Refused(String),
+    #[error("the node has reached `limits.download_bytes_per_day`, so it reads no new release and casts no vote until midnight UTC")]
+    Limit,
     #[error("new releases pass unseen, because a watch keeps failing: {0}; `quorate-node watch status` says more")]
     Blind(String),
     #[error(
@@ -76,7 +78,7 @@ impl Problem {
             Self::Behind(_) => "backlog",
             Self::Disk(_) => "disk",
             Self::Removed | Self::Refused(_) => "membership",
-            Self::Blind(_) | Self::Unfollowed(_) => "watch",
+            Self::Blind(_) | Self::Unfollowed(_) | Self::Limit => "watch",
             Self::Queue(_) => "queue",
             Self::Task(_) => "task",
         }
@@ -91,6 +93,7 @@ pub(super) fn problems(signing: &Signing, free: &[Free], sight: &Sight, outage: 
         .into_iter()
         .flatten()
         .chain(sight.refusal.clone().map(Problem::Refused))
+        .chain(sight.is_at_limit.then_some(Problem::Limit))
         .chain(sight.blind().map(Problem::Blind))
         .chain(sight.unfollowed.iter().cloned().map(Problem::Unfollowed))
         .chain(sight.load.is_behind().then_some(Problem::Behind(sight.load)))

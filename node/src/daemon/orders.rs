@@ -25,6 +25,7 @@ use url::Url;
 
 use self::held::Held;
 pub(super) use self::signers::Signers;
+use self::signers::Sorted;
 use super::work::now;
 use crate::config::Config;
 use crate::feed::Feeds;
@@ -65,6 +66,8 @@ struct Desk {
     done: Done,
     /// The length of the own feed at the last look at releases that wait.
     looked_at: Option<u64>,
+    /// See [`Sorted::left_out`].
+    left_out: BTreeSet<(Digest, usize)>,
 }
 
 /// How far orders were followed: the file `orders.json`.
@@ -129,7 +132,8 @@ impl Orders {
         loop {
             match self.ask().await {
                 Ok(orders) => {
-                    let (orders, declined) = self.signers.sort(orders).await;
+                    let Sorted { followed: orders, left_out, declined } = self.signers.sort(orders).await;
+                    self.desk.left_out = left_out;
                     self.terms.send_modify(|terms| terms.declined = declined.into_iter().take(LISTED_MAX).collect());
                     self.held.compare(&orders, &self.http, &self.url, now()).await;
                     self = self.follow(orders).await;
@@ -177,7 +181,7 @@ impl Desk {
     fn open(queue: Queue, data_dir: &Path, builds_per_day: u32) -> Result<Self, StoredError> {
         let path = data_dir.join("orders.json");
         let done = fs::read(&path).map_or(Ok(None), |json| stored::decode(FORMAT, &path, &json))?.unwrap_or_default();
-        Ok(Self { queue, builds_per_day, path, done, looked_at: None })
+        Ok(Self { queue, builds_per_day, path, done, looked_at: None, left_out: BTreeSet::new() })
     }
 
     /// Queues releases until the orders or the builds of the day are used up. `entries` is the length of the own feed, and `signed` gives
@@ -237,7 +241,12 @@ impl Desk {
 
     /// Queues a release, leaves it out, or lets it wait for its first result.
     fn take(&mut self, order: &VerifiedOrder, place: usize, signed: &BTreeMap<ArtifactId, bool>) -> Result<(), QueueError> {
-        let builds = self.queue(order.order(), place, signed)?;
+        let builds = if self.left_out.contains(&(order.digest(), place)) {
+            tracing::warn!(package = %order.order().packages[place], "a requested release is left out, because it may be private");
+            Some(0)
+        } else {
+            self.queue(order.order(), place, signed)?
+        };
         let new = Taken { until: order.order().until, packages: 0, waiting: BTreeSet::new() };
         let taken = self.done.orders.entry(order.digest()).or_insert(new);
         taken.packages = taken.packages.max(place + 1);

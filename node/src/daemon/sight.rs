@@ -31,6 +31,8 @@ pub(super) struct Sight {
     pub(super) load: Load,
     /// Why the coordinator has refused a volunteer's latest report.
     pub(super) refusal: Option<String>,
+    /// Whether a node that votes has used up its downloads for today.
+    pub(super) is_at_limit: bool,
     looked_at: Option<Instant>,
 }
 

@@ -23,6 +23,7 @@ impl Daemon {
             *sight = sight.after(watches, actions, self.config.watch.every(), Instant::now().into_std());
             sight.unfollowed = self.watches.unfollowed();
             sight.load = self.work.load();
+            sight.is_at_limit = self.allowance.stops_a_voter();
             sight.refusal = self.reporter.as_ref().and_then(super::Reporter::refusal);
         });
         let state = self.state();

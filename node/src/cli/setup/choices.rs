@@ -66,7 +66,7 @@ impl Choices {
 }
 
 /// The operator's name: as given, as invited, as at the first attempt, or as the person answers.
-fn name(places: &Places, args: &Args, invitation: Option<&Invitation>) -> anyhow::Result<String> {
+pub(super) fn name(places: &Places, args: &Args, invitation: Option<&Invitation>) -> anyhow::Result<String> {
     let known = args.name.clone().or_else(|| invitation?.name.clone());
     let name = match (known, places.names().as_slice()) {
         (Some(name), _) => name,

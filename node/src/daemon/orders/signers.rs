@@ -20,6 +20,16 @@ pub(in crate::daemon) struct Signers {
     is_public: BTreeMap<Kind, bool>,
 }
 
+/// The requests of the node's signers.
+#[derive(Default)]
+pub(super) struct Sorted {
+    pub(super) followed: Vec<VerifiedOrder>,
+    /// The releases of followed requests that may be private, each as its request and its place in that.
+    pub(super) left_out: BTreeSet<(Digest, usize)>,
+    /// The other requests, each with the reason.
+    pub(super) declined: BTreeMap<Digest, String>,
+}
+
 impl Signers {
     pub(in crate::daemon) fn new(own: Policy, network: Option<watch::Receiver<Known>>, places: Places) -> Self {
         Self { own, network, places, is_public: BTreeMap::new() }
@@ -44,37 +54,40 @@ impl Signers {
         std::future::pending::<()>().await;
     }
 
-    /// Returns the requests that the node follows, and the reason for each one of its signers that it declines.
-    pub(super) async fn sort(&mut self, orders: Vec<VerifiedOrder>) -> (Vec<VerifiedOrder>, BTreeMap<Digest, String>) {
-        let (signers, mut followed, mut declined) = (self.all(), Vec::new(), BTreeMap::new());
+    /// Decides which requests of its signers the node follows, and which of their releases it leaves out.
+    pub(super) async fn sort(&mut self, orders: Vec<VerifiedOrder>) -> Sorted {
+        let (signers, mut sorted) = (self.all(), Sorted::default());
         for order in orders.into_iter().filter(|order| signers.contains(&order.order().signer)) {
-            match self.refusal_of(order.order()).await {
-                Some(reason) => drop(declined.insert(order.digest(), reason.to_owned())),
-                None => followed.push(order),
+            match self.private_places(order.order()).await {
+                Ok(places) => {
+                    sorted.left_out.extend(places.into_iter().map(|place| (order.digest(), place)));
+                    sorted.followed.push(order);
+                }
+                Err(reason) => drop(sorted.declined.insert(order.digest(), reason.to_owned())),
             }
         }
-        (followed, declined)
+        sorted
     }
 
-    async fn refusal_of(&mut self, order: &Order) -> Option<&'static str> {
+    /// Returns the places of the releases that may be private on this node, or the reason for declining the whole request.
+    async fn private_places(&mut self, order: &Order) -> Result<Vec<usize>, &'static str> {
         if self.own.takes_order(order) {
-            return None;
+            return Ok(Vec::new());
         }
         if !self.of_network(|policy| policy.takes_order(order)) {
-            return Some("its policy limits this signer to other packages");
+            return Err("its policy limits this signer to other packages");
         }
         // The network may ask for no more in a request than in its watch list.
-        let kinds: BTreeSet<_> = order.packages.iter().filter_map(Kind::of).collect();
-        for kind in &kinds {
-            if !self.is_public.contains_key(kind)
-                && let Ok(is_public) = follows_network(*kind, &self.places).await
-            {
-                self.is_public.insert(*kind, is_public);
+        for kind in order.packages.iter().filter_map(Kind::of).collect::<BTreeSet<_>>() {
+            if !self.is_public.contains_key(&kind) {
+                let is_public = follows_network(kind, &self.places).await.map_err(|_| "it cannot find a requested package's registry")?;
+                self.is_public.insert(kind, is_public);
             }
         }
-        let is_public = kinds.iter().all(|kind| self.is_public.get(kind) == Some(&true));
-        let has_private_name = order.packages.iter().any(|package| self.places.watch.keeps_from_network(package));
-        (!is_public || has_private_name).then_some("a requested package may be private on this node, or its registry is not known")
+        let is_private =
+            |package| Kind::of(package).is_some_and(|kind| !self.is_public[&kind]) || self.places.watch.keeps_from_network(package);
+        let places: Vec<_> = (0..order.packages.len()).filter(|place| is_private(&order.packages[*place])).collect();
+        if places.len() == order.packages.len() { Err("every requested package may be private on this node") } else { Ok(places) }
     }
 
     fn of_network<T: Default>(&self, read: impl FnOnce(&Policy) -> T) -> T {

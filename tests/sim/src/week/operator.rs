@@ -166,7 +166,9 @@ impl<'r, R: Rules> Operator<'r, R> {
         for _ in 0..WATCH_SPEED {
             let id = self.cursor.to_be_bytes();
             let Some(release) = self.registry.releases.get(number(id)).filter(|release| release.uploaded <= self.second) else { return };
-            if release.uploaded >= 0 && self.role == Role::Voter && !self.record.is_compared[number(id)] {
+            // A call can reach the node before its watch does.
+            let is_known = self.record.is_compared[number(id)] || self.queue.contains_key(&id);
+            if release.uploaded >= 0 && self.role == Role::Voter && !is_known {
                 self.untried.insert(id, self.second);
             }
             self.enqueue(id, if release.is_listed { Lane::Watched } else { Lane::Feed }, time(release.uploaded));

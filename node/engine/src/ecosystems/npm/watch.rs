@@ -41,7 +41,7 @@ impl Npm {
     /// Fetches the changes after `since`. Without `since`, only finds the end of the feed.
     pub async fn poll(&self, wire: &Wire, since: Option<&Position>) -> Result<Page, Problem> {
         let Some(since) = since else { return self.end(wire).await.map(Page::ending_at) };
-        let mut url = self.join("_changes")?;
+        let mut url = self.feed()?;
         url.query_pairs_mut().append_pair("since", &since.token).append_pair("limit", &ROWS.to_string());
         let body = wire.body(&Ask::get(url, ACCEPT_FULL, CHANGES_BYTES_MAX)).await?;
         let mut changes = changes(&body.bytes).map_err(|reason| wrong(&body, &reason))?;
@@ -66,7 +66,7 @@ impl Npm {
             Err(problem) if matches!(problem.kind, Kind::Absent | Kind::Malformed) => {}
             head => return head,
         }
-        let mut url = self.join("_changes")?;
+        let mut url = self.feed()?;
         url.query_pairs_mut().append_pair("since", "now").append_pair("limit", "1");
         let body = wire.body(&Ask::get(url, ACCEPT_FULL, CHANGES_BYTES_MAX)).await?;
         changes(&body.bytes).map(|changes| changes.last).map_err(|reason| wrong(&body, &reason))
@@ -94,7 +94,9 @@ impl Npm {
         Ok(Some((listing.map_err(|reason| wrong(&body, &reason))?, body.validator)))
     }
 
-    fn join(&self, part: &str) -> Result<Url, Problem> {
+    /// People also configure the URL of the feed itself, in place of its database's.
+    fn feed(&self) -> Result<Url, Problem> {
+        let part = if self.changes.path().ends_with("/_changes/") { "../_changes" } else { "_changes" };
         self.changes.join(part).map_err(|error| Problem::malformed(error.to_string()))
     }
 }
@@ -210,6 +212,14 @@ fn wrong(body: &Body, reason: &str) -> Problem {
 mod tests {
     #![expect(clippy::unwrap_used, reason = "tests")]
     use super::*;
+
+    #[test]
+    fn the_address_of_the_feed_serves_as_that_of_its_database() {
+        for changes in ["https://registry.example/db/", "https://registry.example/db/_changes/"] {
+            let npm = Npm { registry: "https://registry.example/".parse().unwrap(), changes: changes.parse().unwrap(), repository: None };
+            assert_eq!(npm.feed().unwrap().as_str(), "https://registry.example/db/_changes");
+        }
+    }
 
     #[test]
     fn a_page_of_changes_names_packages_and_the_place_behind_it() {

@@ -64,6 +64,9 @@ async fn a_volunteers_mismatch_is_confirmed_by_the_voter_and_a_promotion_needs_n
     until(&machine, "no credit", is_credited).await;
     assert!(!read(&machine, "alpha.log").contains("pypi/good"), "a match calls nobody");
 
+    network.owner("volunteer remove bravo").await;
+    let again = machine.run("quorate-node", &format!("setup --yes --no-start --dir bravo --volunteer {}", network.address)).await;
+    assert_eq!(again.code, Some(0), "{again:?}");
     network.owner("volunteer promote bravo").await;
     logged(&machine, "bravo", "so the node starts again").await;
     network.owner("watch add pkg:pypi/later@1.0").await;
@@ -78,6 +81,8 @@ async fn a_node_that_follows_requests_accepts_a_new_signer_and_the_responder_see
     let (_coordinator, network) = network(&machine).await;
     set_up(&machine, "alpha", &format!("{} --follow-requests", machine.invitation().await)).await;
     set_up(&machine, "bravo", &machine.invitation().await).await;
+    let private = "[[private]]\npackages = [\"pypi:ours\"]\nregistry = \"https://registry.example/simple\"\n";
+    std::fs::write(machine.path("alpha/company.toml"), private).unwrap();
     let _nodes = ["alpha", "bravo"].map(|name| run(&machine, name));
     let made = machine.run("quorate", "incident declare key team.key").await;
     assert_eq!(made.code, Some(0), "{made:?}");
@@ -92,9 +97,10 @@ async fn a_node_that_follows_requests_accepts_a_new_signer_and_the_responder_see
     until(&machine, "no node accepts the signer", have_reported).await;
 
     let options = format!("--key team.key --reason test --yes --policy c/data/policy.toml --server {}", network.address);
-    let order = machine.run("quorate", &format!("incident order good==1.0 {options}")).await;
+    let order = machine.run("quorate", &format!("incident order ours==1.0 good==1.0 {options}")).await;
     assert!(order.out.contains("1 of 2 operators follow") && order.out.contains("not bravo: it does not accept this signer"), "{order:?}");
-    logged(&machine, "alpha", "ordered release queued").await;
+    logged(&machine, "alpha", "ordered release queued package=pkg:pypi/good@1.0").await;
+    logged(&machine, "alpha", "because it may be private package=pkg:pypi/ours@1.0").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -110,7 +116,10 @@ async fn a_node_that_has_used_its_downloads_begins_nothing_and_the_owner_learns_
     let is_waiting = |listed: &String| listed.contains("daily limit of downloads") && listed.contains("\"jobs\":1");
     until(&machine, "no report", async || network.text(&operators).await.filter(is_waiting)).await;
     let readyz = format!("{}/readyz", network.address);
-    until(&machine, "it is ready", async || network.text(&readyz).await.filter(|said| said.contains("missing: alpha"))).await;
+    until(&machine, "it is ready", async || {
+        network.text(&readyz).await.filter(|said| said.contains("missing: alpha (it has reached its daily limit"))
+    })
+    .await;
     assert!(!read(&machine, "alpha.log").contains(" begins"));
 }
 
