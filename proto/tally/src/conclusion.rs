@@ -119,6 +119,22 @@ impl Conclusion {
         self.artifact.slot.package.is_action() && self.details.departure == Some(Weight::Downgraded)
     }
 
+    /// Returns whether it flags its file.
+    pub fn is_against(&self) -> bool {
+        self.disposition == Disposition::Violated || self.details.caveat >= Some(Caveat::Accused)
+    }
+
+    /// Returns whether an operator has found the file's commit.
+    pub fn has_commit(&self) -> bool {
+        self.details.sources.contains(&SourceKind::Git)
+    }
+
+    /// Returns whether a scan uses it: it flags the file, or enough operators have examined the file and could tell anything about it.
+    pub fn is_decisive(&self) -> bool {
+        let has_remark = self.details.caveat.is_some() || self.details.departure.is_some();
+        self.is_against() || (self.state.is_seen() && (self.state.is_verified() || has_remark || self.has_commit()))
+    }
+
     /// Lowers the disposition to `best`, for evidence that a log does not prove.
     #[must_use]
     pub fn at_best(mut self, best: Disposition) -> Self {

@@ -12,6 +12,7 @@
 
 mod compared;
 mod opening;
+mod release;
 mod waits;
 
 use std::time::Duration;
@@ -27,6 +28,7 @@ use crate::policy::{Disposition, Exception, GateRules, Policy, Unknown};
 use crate::state::State;
 pub use compared::ComparedCase;
 pub use opening::GateAnswer;
+pub use release::{Basis, ReleasePassage, decide_release};
 use waits::Wait;
 
 /// The facts about one file.

@@ -261,6 +261,11 @@ impl Policy {
         self.file.gate.clone().unwrap_or_default()
     }
 
+    /// Returns how long a publisher may take to push a release's commit, unless a `[[package]]` rule sets another time.
+    pub fn grace(&self) -> std::time::Duration {
+        self.rules().last().map_or_default(|rules| rules.grace)
+    }
+
     /// Returns the tables `[cooldown]` and `[signals]`, or `None` if the policy has neither. Even an empty table switches cooldowns on.
     pub fn cooldowns(&self) -> Option<Cooldowns> {
         self.cooldowns.clone()

@@ -9,8 +9,7 @@ use quorate_proto::account::{Account, Report};
 use quorate_proto::result::{Outcome, RebuildResult, SignatureState, Source, uncounted};
 use quorate_proto::track_record::Departure;
 use quorate_proto::{Digest, Purl};
-use quorate_tally::Disposition;
-use quorate_tally::conclusion::{Caveat, Conclusion};
+use quorate_tally::conclusion::Conclusion;
 use serde::{Deserialize, Serialize};
 
 use super::code::CheckedCode;
@@ -146,7 +145,7 @@ impl CheckedFile {
 
     /// Returns whether the conclusion is a quorum's, and only says that their rebuilds have neither verified nor flagged the file.
     pub(crate) fn is_undecided_by_others(&self) -> bool {
-        self.evidence.is_none() && !self.conclusion.state.is_verified() && !is_against(&self.conclusion)
+        self.evidence.is_none() && !self.conclusion.state.is_verified() && !self.conclusion.is_against()
     }
 }
 
@@ -208,18 +207,13 @@ pub(crate) fn merged(mut given: Vec<CheckedFile>, own: Vec<CheckedFile>) -> Vec<
     let gravity = |file: &CheckedFile| (file.conclusion.details.caveat, file.conclusion.details.departure);
     for own in own {
         match given.iter_mut().find(|given| given.conclusion.artifact == own.conclusion.artifact) {
-            Some(given) if is_against(&own.conclusion) && !is_against(&given.conclusion) => *given = own,
+            Some(given) if own.conclusion.is_against() && !given.conclusion.is_against() => *given = own,
             Some(given) if given.is_undecided_by_others() && gravity(&own) >= gravity(given) => *given = own,
             Some(given) => *given = CheckedFile { conclusion: given.conclusion.clone(), ..own },
             None => given.push(own),
         }
     }
     given
-}
-
-/// Returns whether a conclusion flags its file.
-pub(crate) fn is_against(file: &Conclusion) -> bool {
-    file.disposition == Disposition::Violated || file.details.caveat >= Some(Caveat::Accused)
 }
 
 fn text(json: Option<Vec<u8>>) -> Option<String> {

@@ -13,7 +13,6 @@ use quorate_lockfile::Entry;
 use quorate_lockfile::target::Choice;
 use quorate_manual::say;
 use quorate_proto::account::{self, Account};
-use quorate_proto::result::SourceKind;
 use quorate_proto::track_record::{DepartureKind, Weight};
 use quorate_proto::{ArtifactId, ArtifactSlot, Digest, Purl, Timestamp};
 use quorate_report::text::{count, plain};
@@ -24,7 +23,7 @@ use quorate_tally::conclusion::Conclusion;
 use quorate_tally::pack::PackError;
 use quorate_tally::{Pack, Policy};
 
-use super::findings::{CheckedFile, CheckedRelease, Evidence, is_against};
+use super::findings::{CheckedFile, CheckedRelease, Evidence};
 use crate::select::project::Packages;
 use crate::select::public::public_releases;
 use crate::settings::advice::Advice;
@@ -103,12 +102,8 @@ impl Network {
     }
 
     fn insert(&mut self, package: Purl, mut known: KnownRelease) {
-        // A conclusion counts if it flags the file, or if enough operators have examined the file and could tell anything about it.
-        let is_informed = |file: &Conclusion| {
-            let has_remark = file.details.caveat.is_some() || file.details.departure.is_some();
-            file.state.is_verified() || has_remark || has_commit(file) || self.source() == Some(NetworkSource::Pack)
-        };
-        let is_decisive = |file: &Conclusion| (file.state.is_seen() && is_informed(file)) || is_against(file);
+        // A pack must work offline, so its verdicts count even if they say nothing about the code.
+        let is_decisive = |file: &Conclusion| file.is_decisive() || (file.state.is_seen() && self.source() == Some(NetworkSource::Pack));
         known.conclusions.retain(|file| is_decisive(file) && !known.comparisons.iter().any(|compared| compared.supersedes(file)));
         self.releases.insert(package, known);
     }
@@ -124,7 +119,7 @@ impl Network {
     /// Removes the verdicts that must not let a release pass after its comparison on this machine has failed.
     pub(crate) fn remove_weak_verdicts(&self, release: &mut CheckedRelease) {
         let Some(failure) = &release.failure else { return };
-        release.files.retain(|file| !file.is_undecided_by_others() || self.may_stand_in(has_commit(&file.conclusion), failure));
+        release.files.retain(|file| !file.is_undecided_by_others() || self.may_stand_in(file.conclusion.has_commit(), failure));
     }
 
     pub(crate) fn source(&self) -> Option<NetworkSource> {
@@ -234,10 +229,6 @@ impl Network {
             Some(self.comparison(package, &file.artifact)?.signals.clone())
         }
     }
-}
-
-fn has_commit(file: &Conclusion) -> bool {
-    file.details.sources.contains(&SourceKind::Git)
 }
 
 /// Returns whether a source comparison has found what operators flag a file for.

@@ -8,14 +8,14 @@ use std::collections::BTreeSet;
 use quorate_proto::Purl;
 use quorate_proto::track_record::DepartureKind;
 
-use super::findings::{CheckedFile, Findings, is_against};
+use super::findings::{CheckedFile, Findings};
 
 /// Replaces the signal for a first release in each such package whose files are all checked, unless its code could have raised a signal
 /// in the established package.
 pub(super) fn mark(findings: &mut Findings) {
     let is_established = |file: &&CheckedFile| {
         let has_history = file.account().and_then(|account| account.track_record.as_ref()).is_some_and(|record| record.since.is_some());
-        has_history && file.signals().iter().all(|signal| signal.kind.is_weak()) && !is_against(&file.conclusion)
+        has_history && file.signals().iter().all(|signal| signal.kind.is_weak()) && !file.conclusion.is_against()
     };
     let established: BTreeSet<_> =
         findings.values().flat_map(|release| &release.files).filter(is_established).filter_map(origin_of).collect();

@@ -5,7 +5,7 @@ use quorate_proto::result::Outcome;
 use quorate_proto::track_record::Weight;
 use quorate_tally::conclusion::{Caveat, Conclusion};
 
-use super::findings::{CheckedFile, Evidence, Method, is_against};
+use super::findings::{CheckedFile, Evidence, Method};
 use super::known::KnownProject;
 use crate::clock::age;
 
@@ -40,7 +40,7 @@ impl Tenure {
 /// Returns whether a finding about the files comes from a rebuild or from other people, and not only from this machine's comparison.
 pub(super) fn has_outside_finding(files: &[CheckedFile], known: &KnownProject) -> bool {
     let is_downgraded = |file: &Conclusion| file.details.departure == Some(Weight::Downgraded);
-    let objects = |file: &Conclusion| is_against(file) || (file.details.caveat == Some(Caveat::TooDifferent) && !is_downgraded(file));
+    let objects = |file: &Conclusion| file.is_against() || (file.details.caveat == Some(Caveat::TooDifferent) && !is_downgraded(file));
     let is_compared = |evidence: &Evidence| match evidence.method {
         Method::Comparison => true,
         Method::Rebuild => !matches!(evidence.outcome, Outcome::Different { .. }),
@@ -48,7 +48,7 @@ pub(super) fn has_outside_finding(files: &[CheckedFile], known: &KnownProject) -
     };
     files.iter().any(|file| {
         let (own, package) = (&file.conclusion, &file.conclusion.artifact.slot.package);
-        let is_own_finding = (is_against(own) || is_downgraded(own)) && file.evidence.as_ref().is_some_and(is_compared);
+        let is_own_finding = (own.is_against() || is_downgraded(own)) && file.evidence.as_ref().is_some_and(is_compared);
         ((objects(own) || is_downgraded(own)) && !is_own_finding)
             || known.network.conclusions(package).iter().any(objects)
             || known.network.objection(package, file.digest()).is_some()

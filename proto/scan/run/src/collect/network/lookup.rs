@@ -10,7 +10,7 @@ use quorate_tally::comparisons::ComparisonVerdict;
 use quorate_tally::conclusion::{Caveat, Conclusion};
 use quorate_tally::cooldown::{CooldownIndex, KnownFiles};
 
-use crate::collect::findings::{Evidence, is_against};
+use crate::collect::findings::Evidence;
 
 /// Asks a coordinator, and verifies its evidence under the user's policy.
 pub trait NetworkLookup {
@@ -73,7 +73,7 @@ impl KnownRelease {
 
     /// Returns the files that rebuilds have flagged, or have found too different to pass.
     pub fn flagged_files(&self) -> Vec<ArtifactId> {
-        let has_finding = |file: &&Conclusion| is_against(file) || file.details.caveat == Some(Caveat::TooDifferent);
+        let has_finding = |file: &&Conclusion| file.is_against() || file.details.caveat == Some(Caveat::TooDifferent);
         self.conclusions.iter().filter(has_finding).map(|file| file.artifact.clone()).collect()
     }
 
