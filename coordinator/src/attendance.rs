@@ -20,13 +20,27 @@ use reports::StoredReport;
 /// Publishers and nodes of earlier releases send no reports. They count as active for this long after their last entry in the log.
 const LOGGED_WITHIN: Duration = Duration::from_hours(24);
 
+/// The most reasons of one operator that a shortage repeats.
+const REASONS_MAX: usize = 2;
+
 /// What is known about one operator who votes.
 pub(crate) struct Member {
     pub(crate) name: String,
-    operator: OperatorId,
+    pub(crate) operator: OperatorId,
     /// The newest is first.
     reports: Vec<StoredReport>,
     last_logged: Option<Timestamp>,
+}
+
+/// Whether an operator is at work.
+pub(crate) enum Presence {
+    Working,
+    /// It sends no reports, but the log has a recent entry of it.
+    Logging,
+    /// Its node reports this reason for signing nothing.
+    Paused(String),
+    /// Nothing has come since this time, or ever.
+    Silent(Option<Timestamp>),
 }
 
 /// Whether the network can do its work.
@@ -69,6 +83,25 @@ impl Member {
         self.reports.iter().any(works) || self.last_logged.is_some_and(|time| now <= time.plus(LOGGED_WITHIN))
     }
 
+    /// Returns its name, with what its running node says about the work that it does not do.
+    fn name_with_reason(&self, now: Timestamp) -> String {
+        let state = self.reports.first().filter(|report| report.is_recent(now)).map(|report| &report.state);
+        let reasons: Vec<_> =
+            state.iter().flat_map(|state| state.stopped.iter().chain(&state.declined)).take(REASONS_MAX).cloned().collect();
+        if reasons.is_empty() { self.name.clone() } else { format!("{} ({})", self.name, reasons.join("; ")) }
+    }
+
+    pub(crate) fn presence(&self, now: Timestamp) -> Presence {
+        let Some(newest) = self.reports.first() else {
+            return if self.works(now, |_| true) { Presence::Logging } else { Presence::Silent(self.last_logged) };
+        };
+        match &newest.state.stopped {
+            _ if self.works(now, |_| true) => Presence::Working,
+            Some(reason) if newest.is_recent(now) => Presence::Paused(reason.clone()),
+            _ => Presence::Silent(Some(newest.received_at)),
+        }
+    }
+
     /// Returns why none of the operator's nodes follows a rebuild request, or `None` if one does.
     pub(crate) fn refusal_of(&self, order: &VerifiedOrder, now: Timestamp) -> Option<String> {
         let refusal = |report: &StoredReport| {
@@ -96,23 +129,23 @@ impl Attendance {
         let missing = |willing: &dyn Fn(&NodeState) -> bool| {
             let (present, absent): (Vec<_>, Vec<_>) = members.iter().partition(|member| member.works(now, willing));
             let present: BTreeSet<_> = present.into_iter().map(|member| member.operator).collect();
-            let absent: Vec<_> = absent.into_iter().map(|member| member.name.as_str()).collect();
+            let absent: Vec<_> = absent.into_iter().map(|member| member.name_with_reason(now)).collect();
             let count =
                 format!("{} of {}, and {} must agree; missing: {}", present.len(), members.len(), policy.threshold(), absent.join(", "));
             (!policy.is_quorum(&present)).then_some(count)
         };
         if let Some(count) = missing(&|_| true) {
             let text = format!(
-                "too few operators are active for a verdict or an alert ({count}): have them start their nodes, or use `quorate-coordinator remove`"
+                "too few operators are active for a verdict or an alert ({count}): ask them to get their nodes working, or use `quorate-coordinator remove`"
             );
             return Self { active, shortages: vec![Shortage { part: "quorum", text }] };
         }
         let of_list = list.filter(|list| !list.packages.is_empty()).and_then(|_| missing(&|state| state.listed > 0));
-        let of_list =
-            of_list.map(|count| format!("too few operators follow the watch list ({count}): `/api/v1/operators` has their reasons"));
+        let of_list = of_list
+            .map(|count| format!("too few operators follow the watch list ({count}): ask them to check `quorate-node watch status`"));
         let of_registries = list.into_iter().flat_map(|list| &list.registries).filter_map(|kind| {
             let count = missing(&|state| state.registries.contains(kind))?;
-            Some(format!("too few operators follow all of {} ({count}): have them allow it in `watch.network_registries`", kind.as_str()))
+            Some(format!("too few operators follow all of {} ({count}): ask them to check `quorate-node watch status`", kind.as_str()))
         });
         Self { active, shortages: of_list.into_iter().chain(of_registries).map(|text| Shortage { part: "coverage", text }).collect() }
     }

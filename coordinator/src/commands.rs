@@ -5,6 +5,7 @@
 pub mod backup;
 pub mod check;
 mod config_file;
+pub mod contact;
 pub mod drill;
 pub mod invitations;
 pub mod invite;

@@ -47,6 +47,7 @@ use crate::store::state::{InForce, POLICY, State};
 use crate::store::{LogKey, StoreError, Writer};
 use crate::verdicts::Tallier;
 use crate::verdicts::drill::{self, Desk};
+use crate::verdicts::survey::Surveyor;
 
 /// Time for open requests to end after the process was told to stop.
 const GRACE: Duration = Duration::from_secs(5);
@@ -192,6 +193,8 @@ impl Core {
             first: None,
             is_policy_refused: Arc::default(),
             roll_call: RollCall::default(),
+            surveyor: Surveyor::default(),
+            address: OnceLock::new(),
         };
         Ok((Self { app: Arc::new(site), ended, untallied, tally, cosigning, inbox, is_new: held == 0, elsewhere }, go))
     }
@@ -335,7 +338,8 @@ async fn serve(
     };
     let listening = addresses(mesh.as_ref().map(|(mesh, _)| mesh)).await?;
     let (joining, _) = Joining::with(in_force.clone(), &config, &listening);
-    // This is the only place that sets it.
+    // This is the only place that sets them.
+    let _ = core.app.address.set(server.public_address(&config));
     let _ = core.app.joining.set(Arc::new(joining.beside(Arc::clone(core.app.store()))));
     invitations::follow_log(core.app.store());
     let ready = Ready { http: server.url.clone(), mesh: listening, vkey: &core.app.vkey, pid: std::process::id() };
@@ -476,6 +480,7 @@ fn start_upkeep(config: &Config, site: &Site) -> anyhow::Result<JoinSet<()>> {
     let store = site.store();
     let mut tasks = tokio::task::block_in_place(|| crate::backup::start(config, store)).context("watching the backup")?;
     tasks.spawn(site.roll_call.clone().run(Arc::clone(store), Arc::clone(&site.policy), site.ingest.reloads(), site.log_key.signer_id()));
+    tasks.spawn(site.surveyor.clone().run(Arc::clone(store), Arc::clone(&site.policy), site.ingest.reloads(), site.roll_call.clone()));
     tasks.spawn(volunteers::calls::follow_verdicts(Arc::clone(store)));
     Ok(tasks)
 }

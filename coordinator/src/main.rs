@@ -9,7 +9,7 @@ use anyhow::Context as _;
 use clap::{CommandFactory as _, Parser, Subcommand, ValueEnum};
 use quorate_coordinator::commands::check::check;
 use quorate_coordinator::commands::{
-    Location, backup, drill, invitations, invite, moving, policy, publisher, receiver, remove, setup, volunteer, watch,
+    Location, backup, contact, drill, invitations, invite, moving, policy, publisher, receiver, remove, setup, volunteer, watch,
 };
 use quorate_coordinator::config::make_log;
 use quorate_coordinator::daemon::{Ended, FirstSignature, run_file};
@@ -67,6 +67,8 @@ enum Command {
     Remove(remove::Arguments),
     /// Allow, list, promote or remove volunteers, who rebuild without a vote.
     Volunteer(volunteer::Arguments),
+    /// Say on the dashboard how to reach you.
+    Contact(contact::Arguments),
     /// Change the list of packages that nodes rebuild.
     Watch(watch::Arguments),
     /// Print or replace the current policy.
@@ -143,6 +145,7 @@ fn dispatch(command: Command) -> anyhow::Result<()> {
         Command::Invitations(arguments) => invitations::run(&arguments),
         Command::Remove(arguments) => remove::run(&arguments),
         Command::Volunteer(arguments) => volunteer::run(&arguments),
+        Command::Contact(arguments) => contact::run(&arguments),
         Command::Watch(arguments) => watch::run(&arguments),
         Command::Policy(arguments) => policy::run(&arguments),
         Command::Publisher(arguments) => publisher::run(&arguments),

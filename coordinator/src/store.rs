@@ -83,7 +83,7 @@ pub use budget::Budget;
 use cache::Bounded;
 pub use comparisons::{LoggedComparison, ReleaseComparisons};
 use coverage::CachedCoverage;
-pub(crate) use coverage::{Coverage, Covered, RegistryCoverage};
+pub(crate) use coverage::{Coverage, Covered, DayCoverage, RegistryCoverage};
 pub use drills::KeepError;
 pub(crate) use drills::prepare as prepare_drills;
 pub use embedded::inspect::Inspection;

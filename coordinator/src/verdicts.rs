@@ -12,7 +12,9 @@ pub(crate) mod built_with;
 mod clock;
 pub mod drill;
 pub mod filter;
+pub(crate) mod release;
 pub(crate) mod row;
+pub(crate) mod survey;
 pub(crate) mod taint;
 
 use std::collections::btree_map::Entry;

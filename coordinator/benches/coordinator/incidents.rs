@@ -53,7 +53,7 @@ const SUSPECT_ONE_IN: usize = 50;
 const QUESTIONS: usize = 400;
 
 /// Requests for each page.
-const VIEWS: usize = 20;
+const VIEWS: usize = 200;
 
 /// Figures of one size.
 pub(crate) struct Measured {
@@ -170,7 +170,11 @@ pub(crate) async fn pages(connection: &mut Connection, groups: usize) {
     let package = file.slot.package.without_version();
     for path in [
         "/".to_owned(),
-        "/?state=suspect".to_owned(),
+        "/verdicts".to_owned(),
+        "/verdicts?state=suspect".to_owned(),
+        "/join".to_owned(),
+        "/coverage".to_owned(),
+        format!("/badge/{package}"),
         "/incidents".to_owned(),
         "/registries".to_owned(),
         "/operators".to_owned(),
@@ -192,7 +196,8 @@ pub(crate) async fn pages(connection: &mut Connection, groups: usize) {
         }
         let first = times[0];
         times.sort_unstable();
-        println!("{path}: median {:.1?}, first {first:.1?} (goal 50 ms), {bytes} bytes (goal 100,000)", times[VIEWS / 2]);
+        let (median, late) = (times[VIEWS / 2], times[VIEWS * 99 / 100 - 1]);
+        println!("{path}: median {median:.1?}, p99 {late:.1?} (goal 100 ms), first {first:.1?}, {bytes} bytes (goal 100,000)");
     }
 }
 

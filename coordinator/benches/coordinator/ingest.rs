@@ -11,9 +11,9 @@ use quorate_proto::SecretKey;
 use quorate_proto::verified::FeedItem;
 use tokio::runtime::Runtime;
 
+use crate::Scale;
 use crate::ceiling::{self, cpu_seconds};
 use crate::fixture::{Network, artifact, identical};
-use crate::{Scale, report};
 
 /// Nodes that catch up at once.
 pub(crate) const NODES: usize = 20;
@@ -42,8 +42,10 @@ pub(crate) fn run(runtime: &Runtime, scale: Scale) -> f64 {
     let ceiling = f64::midpoint(before.a_second, after.a_second);
     let rates = (before.a_second, after.a_second);
     println!("verify_strict: {:.0} a second before, {:.0} after, on all cores, messages of {message_bytes} bytes", rates.0, rates.1);
-    report("results verified, durable and logged a second", count as f64 / acknowledged, ceiling, 60);
-    report("the same, until every verdict is logged too", count as f64 / all, ceiling, 30);
+    for (what, seconds) in [("results verified, durable and logged", acknowledged), ("the same, until every verdict is logged too", all)] {
+        let rate = count as f64 / seconds;
+        println!("{what}: {rate:.0} a second (goal 210), or {:.1} % of the signature checks alone", 100.0 * rate / ceiling);
+    }
     // Neighbours slow both down, but do not use our processor time: a ratio that they cannot bend.
     let each = |seconds: f64| 1e6 * seconds / count as f64;
     let (one, share) = (each(cpu_acknowledged), 1e6 * f64::midpoint(before.cpu_seconds, after.cpu_seconds));

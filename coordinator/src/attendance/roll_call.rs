@@ -25,6 +25,8 @@ pub(crate) struct RollCall {
     latest: watch::Sender<Attendance>,
     /// `None` after a start, until the attendance has been the same for long enough.
     alarm: watch::Sender<Option<ShortageAlarm>>,
+    /// `None` until it was first read.
+    list: watch::Sender<Option<Arc<WatchList>>>,
 }
 
 /// The shortages that have lasted. Without any, the alarm is off.
@@ -38,7 +40,7 @@ pub(crate) struct ShortageAlarm {
 #[derive(Default)]
 struct KnownList {
     signed: Option<Vec<u8>>,
-    list: Option<WatchList>,
+    list: Option<Arc<WatchList>>,
 }
 
 impl ShortageAlarm {
@@ -61,6 +63,11 @@ impl RollCall {
         self.alarm.subscribe()
     }
 
+    /// Returns the watch list, which is empty if the network has none. Returns `None` just after a start.
+    pub(crate) fn watch_list(&self) -> Option<Arc<WatchList>> {
+        self.list.borrow().clone()
+    }
+
     /// Runs until it is dropped. `log` is the key that signs the watch list.
     pub(crate) async fn run(self, store: Arc<Store>, first: Arc<Policy>, reloads: Reloads, log: SignerId) {
         let (mut known, mut unchanged_since) = (KnownList::default(), Instant::now());
@@ -69,7 +76,8 @@ impl RollCall {
             // While the store is away, the coordinator's health reports that.
             if let Some(members) = block_in_place(|| known.update(&store, log).ok().and_then(|()| Member::all(&store, &policy).ok())) {
                 let now = Timestamp::from(SystemTime::now());
-                self.note(Attendance::of(&policy, &members, known.list.as_ref(), now), &mut unchanged_since, Instant::now(), now);
+                self.list.send_replace(Some(known.list.clone().unwrap_or_default()));
+                self.note(Attendance::of(&policy, &members, known.list.as_deref(), now), &mut unchanged_since, Instant::now(), now);
             }
             tokio::time::sleep(CALL_EVERY).await;
         }
@@ -94,7 +102,7 @@ impl KnownList {
     fn update(&mut self, store: &Store, log: SignerId) -> std::io::Result<()> {
         let signed = store.state().get(WATCH_LIST)?;
         if signed != self.signed {
-            *self = Self { list: signed.as_ref().and_then(|bytes| WatchList::verify(bytes, &log).ok()), signed };
+            *self = Self { list: signed.as_ref().and_then(|bytes| WatchList::verify(bytes, &log).ok()).map(Arc::new), signed };
         }
         Ok(())
     }

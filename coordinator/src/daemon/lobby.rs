@@ -1,21 +1,24 @@
 //! Waits for the first operator of a new coordinator, whose policy has none yet.
 //!
-//! Such a policy is not valid, so there is nothing to count. Only invitations and monitoring are answered. When somebody has joined, the coordinator
-//! opens its store, and answers everything else on the same listener.
+//! Such a policy is not valid, so there is nothing to count. Only invitations, monitoring and the page for joining are answered. When
+//! somebody has joined, the coordinator opens its store, and answers everything else on the same listener.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context as _;
 use axum::Router;
+use axum::extract::Request;
 use axum::http::{HeaderMap, StatusCode};
 use axum::middleware::from_fn_with_state;
+use axum::response::IntoResponse as _;
 use axum::routing::{get, post};
 
 use super::reload::PolicyWatcher;
 use super::server::{Ready, Server};
 use crate::config::Config;
 use crate::members::joining::Joining;
+use crate::serve::dashboard::{Welcome, is_for_people};
 use crate::serve::site::ApiError;
 use crate::serve::{answer_join, limit};
 use crate::store::PolicyText;
@@ -36,7 +39,8 @@ pub(super) async fn run(
     let paths = Paths::new(&config.data_dir);
     std::fs::create_dir_all(paths.root()).context("making the data directory")?;
     let (joining, _) = Joining::with(in_force.clone(), config, &[]);
-    server.answer_with(router(joining, Duration::from_secs(config.limits.request_seconds.max(1))));
+    let welcome = Welcome { state: in_force.state.clone(), address: server.public_address(config), vkey: vkey.to_owned() };
+    server.answer_with(router(joining, welcome, Duration::from_secs(config.limits.request_seconds.max(1))));
     let ready = Ready { http: server.url.clone(), mesh: Vec::new(), vkey, pid: std::process::id() };
     server.announce(&paths, &ready)?;
     tracing::info!("the policy has no operator yet: `quorate-coordinator invite` prints an invitation for the first one");
@@ -56,8 +60,14 @@ pub(super) async fn run(
     }
 }
 
-fn router(joining: Joining, timeout: Duration) -> Router {
-    let waits = async || ApiError::new(StatusCode::SERVICE_UNAVAILABLE, "unavailable", WAITING);
+fn router(joining: Joining, welcome: Welcome, timeout: Duration) -> Router {
+    let waits = async move |request: Request| {
+        if matches!(request.uri().path(), "/" | "/join") || is_for_people(&request) {
+            welcome.page().await
+        } else {
+            ApiError::new(StatusCode::SERVICE_UNAVAILABLE, "unavailable", WAITING).into_response()
+        }
+    };
     // Status 200, because a load balancer must let the first operator through.
     let health = Router::new().route("/healthz", get("ok")).route("/readyz", get(WAITING));
     // There is nothing to count yet, but Prometheus must not report the coordinator as down.

@@ -51,6 +51,11 @@ pub(super) struct Server {
 }
 
 impl Server {
+    /// Returns the URL that the dashboard gives to visitors.
+    pub(super) fn public_address(&self, config: &Config) -> String {
+        config.address.as_ref().unwrap_or(&self.url).trim_end_matches('/').to_owned()
+    }
+
     /// Listens, and catches signals from now on: whoever reads `ready.json` may stop the process at once.
     pub(super) async fn bind(config: &Config) -> anyhow::Result<Self> {
         let tls = config.load_tls()?;

@@ -9,6 +9,8 @@ mod advice;
 mod advised;
 mod artifact;
 mod artifact_data;
+mod badge;
+mod chart;
 mod chooser;
 mod comparisons;
 mod coverage;
@@ -17,23 +19,26 @@ mod diff;
 mod dissent;
 mod evidence;
 mod git_links;
-mod home;
 mod incidents;
 mod inputs;
+mod join;
 mod layout;
 mod listed;
+mod maintainers;
 mod network;
 mod operator;
 mod operators;
+mod overview;
 mod package;
-mod package_data;
 mod proof;
 mod registries;
+mod release;
 mod search;
 mod typed;
+mod verdict_list;
 mod words;
 
-use std::sync::LazyLock;
+use std::sync::{Arc, LazyLock};
 use std::time::SystemTime;
 
 use axum::Router;
@@ -44,12 +49,16 @@ use axum::routing::get;
 use data_encoding::BASE64;
 use maud::Html;
 use quorate_proto::{Digest, Purl, Timestamp};
+use quorate_tally::Policy;
 use serde::Deserialize;
 
 use crate::serve::site::{ApiError, App, Parsed, SlotQuery, pick};
+use crate::store::state::State as StoredState;
+use crate::store::{Store, StoreError};
 use crate::verdicts::built_with::BuiltWith;
+use crate::verdicts::release::{Release, ReleaseReader};
 use advised::Advised;
-use comparisons::Comparisons;
+use join::Owner;
 use layout::{Frame, message};
 
 /// The usual qualifiers by which results tell packages of one name apart.
@@ -69,6 +78,9 @@ static POLICY: LazyLock<HeaderValue> = LazyLock::new(|| {
 pub(crate) fn routes() -> Router<App> {
     Router::new()
         .route("/", get(home))
+        .route("/verdicts", get(verdicts))
+        .route("/join", get(join))
+        .route("/badge/{*purl}", get(badge))
         .route("/search", get(search))
         .route("/package/{*purl}", get(package))
         .route("/artifact/{digest}", get(artifact))
@@ -80,15 +92,66 @@ pub(crate) fn routes() -> Router<App> {
         .route("/network", get(network))
 }
 
-/// The page `/`: artifacts that need attention, then the newest verdicts.
-async fn home(State(app): State<App>, query: Parsed<home::HomeQuery>) -> Response {
+/// The page `/`. With the parameters of `/verdicts`, it is that page, because older links have them.
+async fn home(State(app): State<App>, query: Parsed<verdict_list::VerdictQuery>) -> Response {
+    if !query.as_ref().is_ok_and(|Query(query)| query.is_empty()) {
+        return verdicts(State(app), query).await;
+    }
+    let survey = app.surveyor.latest();
+    match app.read_with_policy(move |store, policy| overview::Overview::load(store, policy, survey, now())).await {
+        Ok(overview) => page(&app, StatusCode::OK, "Overview", &overview.render()),
+        Err(error) => failure(&app, &error),
+    }
+}
+
+/// The page `/verdicts`: the newest verdicts on rebuilt files.
+async fn verdicts(State(app): State<App>, query: Parsed<verdict_list::VerdictQuery>) -> Response {
     let query = match query.map_err(ApiError::from).and_then(|Query(query)| query.check()) {
         Ok(query) => query,
         Err(error) => return failure(&app, &error),
     };
-    let operators = app.policy.enrolled().len();
-    match app.read_with_policy(move |store, policy| home::Home::load(store, policy, &query)).await {
-        Ok(home) => page(&app, StatusCode::OK, "Verdicts", &home.render(app.policy.threshold(), operators)),
+    match app.read_with_policy(move |store, policy| verdict_list::VerdictList::load(store, policy, &query)).await {
+        Ok(list) => page(&app, StatusCode::OK, "Verdicts", &list.render()),
+        Err(error) => failure(&app, &error),
+    }
+}
+
+/// The page `/join`: how to take part.
+async fn join(State(app): State<App>) -> Response {
+    match read_with_owner(&app, |_, _| Ok(())).await {
+        Ok(((), owner)) => page(&app, StatusCode::OK, "Join", &join::render(&owner, Some(&app.policy))),
+        Err(error) => failure(&app, &error),
+    }
+}
+
+/// The only page of a coordinator that has no operator yet.
+#[derive(Clone)]
+pub(crate) struct Welcome {
+    pub(crate) state: StoredState,
+    pub(crate) address: String,
+    pub(crate) vkey: String,
+}
+
+impl Welcome {
+    pub(crate) async fn page(self) -> Response {
+        let Self { state, address, vkey } = self;
+        let Ok(Ok(owner)) = tokio::task::spawn_blocking(move || Owner::load(&state, address, Arc::default())).await else {
+            return ApiError::internal().into_response();
+        };
+        respond(StatusCode::OK, &Frame { title: "Join", search: "", style: STYLE, log_size: 0, vkey: &vkey }, &join::render(&owner, None))
+    }
+}
+
+/// The image `/badge/{purl}`.
+async fn badge(State(app): State<App>, address: Uri) -> Response {
+    let Ok(package) = format!("pkg:{}", address.path().trim_start_matches("/badge/").trim_start_matches("pkg:")).parse::<Purl>() else {
+        return failure(&app, &ApiError::not_found("the URL of a badge must end in a package URL, such as pkg:pypi/click"));
+    };
+    match app.read_with_policy(move |store, policy| ReleaseReader::new(store, policy, now()).newest(&package)).await {
+        Ok(release) => {
+            let headers = [(header::CONTENT_TYPE, "image/svg+xml"), (header::CACHE_CONTROL, "max-age=300")];
+            (headers, [(header::CONTENT_SECURITY_POLICY, POLICY.clone())], badge::render(release.as_ref()).into_string()).into_response()
+        }
         Err(error) => failure(&app, &error),
     }
 }
@@ -99,13 +162,13 @@ async fn search(State(app): State<App>, query: Parsed<search::SearchQuery>) -> R
         Ok(Query(query)) => query.text(),
         Err(error) => return failure(&app, &error.into()),
     };
-    let found = match app.read_with_policy(move |store, policy| search::Search::load(store, policy, text)).await {
+    let (found, owner) = match read_with_owner(&app, move |store, policy| search::Search::load(store, policy, text)).await {
         Ok(found) => found,
         Err(error) => return failure(&app, &error),
     };
     match found.only() {
         Some(path) => Redirect::to(&path).into_response(),
-        None => page_with(&app, StatusCode::OK, "Search", &found.text, &found.render()),
+        None => page_with(&app, StatusCode::OK, "Search", &found.text, &found.render(&owner)),
     }
 }
 
@@ -119,27 +182,16 @@ async fn package(State(app): State<App>, address: Uri) -> Response {
         return failure(&app, &ApiError::not_found("the URL of a package page must end in a package URL, such as pkg:pypi/click"));
     };
     let whole = with(query).ok().filter(|whole| *whole != known);
-    let read = app.read_with_policy(move |store, policy| {
+    let read = read_with_owner(&app, move |store, policy| {
         // Another parameter counts as a qualifier only if some result has it.
-        let exact =
-            whole.map(|whole| package_data::Package::load(store, policy, whole)).transpose()?.filter(|found| !found.releases.is_empty());
-        let found = exact.map_or_else(|| package_data::Package::load(store, policy, known), Ok)?;
-        let comparisons = Comparisons::load(store, policy, &found.asked)?;
-        let advised = Advised::about(store, policy, |one| one.concerns(&found.asked));
-        let builds = if advised.is_empty() { found.built_with(store)? } else { BuiltWith::of_package(store, &found.asked)? };
-        Ok((advised, comparisons, found, builds))
+        let load = |package| package::Package::load(store, policy, package, now());
+        whole.map(load).transpose()?.filter(package::Package::has_releases).map_or_else(|| load(known), Ok)
     });
     match read.await {
-        Ok((advised, comparisons, found, builds)) if !found.releases.is_empty() || !comparisons.is_empty() => {
-            page(&app, StatusCode::OK, &found.title(), &found.render(&advised, &comparisons, builds.as_ref()))
+        Ok((found, owner)) if found.is_unknown() => {
+            page(&app, StatusCode::NOT_FOUND, "Not checked", &maintainers::unknown(&found.asked, &owner))
         }
-        Ok((advised, _, found, builds)) if !advised.is_empty() => {
-            page(&app, StatusCode::OK, &found.title(), &advised.page(&found.title(), builds.as_ref()))
-        }
-        Ok((_, _, found, _)) => {
-            let hint = format!("no operator has checked {}: search for a similar name above", found.asked);
-            failure(&app, &ApiError::not_found(hint))
-        }
+        Ok((found, owner)) => page(&app, StatusCode::OK, &found.title(), &found.render(&owner)),
         Err(error) => failure(&app, &error),
     }
 }
@@ -147,7 +199,9 @@ async fn package(State(app): State<App>, address: Uri) -> Response {
 /// The page `/artifact/{digest}`: one verdict with its evidence.
 async fn artifact(State(app): State<App>, Path(text): Path<String>, query: Parsed<ArtifactQuery>) -> Response {
     match load_artifact(&app, &text, query).await {
-        Ok(Found::One(found)) => page(&app, StatusCode::OK, &found.title(), &found.render(&app)),
+        Ok(Found::One(found, release, owner)) => {
+            page(&app, StatusCode::OK, &found.title(), &found.render(&app, release.as_deref(), &owner))
+        }
         Ok(Found::Advised(advised, builds)) => {
             page(&app, StatusCode::OK, "A compromised file", &advised.page("A compromised file", builds.as_ref()))
         }
@@ -165,7 +219,7 @@ struct ArtifactQuery {
 
 /// The page for a digest: one artifact, a choice of several, or the advisories about a file without results.
 enum Found {
-    One(Box<artifact_data::ArtifactData>),
+    One(Box<artifact_data::ArtifactData>, Option<Box<Release>>, Owner),
     Several(chooser::Chooser),
     Advised(Advised, Option<BuiltWith>),
 }
@@ -186,12 +240,17 @@ async fn load_artifact(app: &App, text: &str, query: Parsed<ArtifactQuery>) -> R
         return app.read_with_policy(move |store, policy| chooser::Chooser::load(store, policy, artifacts)).await.map(Found::Several);
     }
     let artifact = pick(artifacts)?;
-    app.read(move |store| artifact_data::ArtifactData::load(store, artifact)).await.map(|page| Found::One(Box::new(page)))
+    let read = read_with_owner(app, move |store, policy| {
+        let release = ReleaseReader::new(store, policy, now()).read(&artifact.slot.package)?;
+        Ok((artifact_data::ArtifactData::load(store, artifact)?, release))
+    });
+    read.await.map(|((page, release), owner)| Found::One(Box::new(page), release.map(Box::new), owner))
 }
 
 /// The page `/operators`: the operators that can vote.
 async fn operators(State(app): State<App>) -> Response {
-    match app.read_with_policy(operators::Operators::load).await {
+    let survey = app.surveyor.latest();
+    match app.read_with_policy(move |store, policy| operators::Operators::load(store, policy, survey.as_deref(), now())).await {
         Ok(found) => page(&app, StatusCode::OK, "Operators", &found.render()),
         Err(error) => failure(&app, &error),
     }
@@ -242,10 +301,26 @@ async fn network(State(app): State<App>) -> Response {
 
 /// Answers a request for an address that does not exist. Browsers get a page, programs get JSON.
 pub async fn not_found(State(app): State<App>, request: Request) -> Response {
-    let accepted = request.headers().get(header::ACCEPT).and_then(|formats| formats.to_str().ok()).unwrap_or_default();
     let error = ApiError::not_found("there is no page at this address");
-    let is_for_people = accepted.contains("text/html") && !request.uri().path().starts_with("/api/");
-    if is_for_people { failure(&app, &error) } else { error.into_response() }
+    if is_for_people(&request) { failure(&app, &error) } else { error.into_response() }
+}
+
+/// Returns whether a browser asks for a page.
+pub(crate) fn is_for_people(request: &Request) -> bool {
+    let accepted = request.headers().get(header::ACCEPT).and_then(|formats| formats.to_str().ok()).unwrap_or_default();
+    accepted.contains("text/html") && !request.uri().path().starts_with("/api/")
+}
+
+/// Reads the data of a page that also names the owner.
+async fn read_with_owner<T: Send + 'static>(
+    app: &App,
+    read: impl FnOnce(&Store, &Policy) -> Result<T, StoreError> + Send + 'static,
+) -> Result<(T, Owner), ApiError> {
+    let (address, list) = (app.address.get().cloned().unwrap_or_default(), app.roll_call.watch_list().unwrap_or_default());
+    let owner = |store: &Store| {
+        Owner::load(&store.state(), address, list).map_err(|source| StoreError::Io { activity: "reading the contact", source })
+    };
+    app.read_with_policy(move |store, policy| Ok((read(store, policy)?, owner(store)?))).await
 }
 
 fn now() -> Timestamp {
@@ -264,6 +339,10 @@ fn page(app: &App, status: StatusCode, title: &str, body: &Html) -> Response {
 /// Renders a page with a text in its search field.
 fn page_with(app: &App, status: StatusCode, title: &str, search: &str, body: &Html) -> Response {
     let frame = Frame { title, search, style: STYLE, log_size: app.store().log().published().head.size, vkey: &app.vkey };
+    respond(status, &frame, body)
+}
+
+fn respond(status: StatusCode, frame: &Frame<'_>, body: &Html) -> Response {
     let html = frame.render(body).into_string();
     let headers = [
         (header::CONTENT_TYPE, HeaderValue::from_static("text/html; charset=utf-8")),

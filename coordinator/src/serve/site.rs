@@ -30,6 +30,7 @@ use crate::ingest::reloading::Reloaded;
 use crate::ingest::views::Views;
 use crate::members::joining::Joining;
 use crate::store::{Store, StoreError, VerdictView};
+use crate::verdicts::survey::Surveyor;
 
 /// The state that all request handlers share. Each policy gets a new one, so that a request sees one policy from start to end.
 pub struct Site {
@@ -71,6 +72,10 @@ pub struct Site {
     pub(crate) is_policy_refused: Arc<AtomicBool>,
     /// Whether enough operators are at work.
     pub(crate) roll_call: RollCall,
+    /// The figures of the front page.
+    pub(crate) surveyor: Surveyor,
+    /// The coordinator's public URL. Empty until the coordinator listens.
+    pub(crate) address: OnceLock<String>,
 }
 
 /// Largest number of concurrent reads of the store. Each blocks one of tokio's 512 threads, and ingest needs some too.
@@ -142,6 +147,8 @@ impl Site {
             first: Some(Arc::clone(self.first.as_ref().unwrap_or(self))),
             is_policy_refused: Arc::clone(&self.is_policy_refused),
             roll_call: self.roll_call.clone(),
+            surveyor: self.surveyor.clone(),
+            address: self.address.clone(),
         })
     }
 

@@ -66,6 +66,26 @@ pub(crate) struct Covered {
     pub(crate) p95_delay_seconds: Option<u32>,
 }
 
+/// The figures for the releases of all registries that were uploaded on one day.
+#[derive(Clone, Debug)]
+pub(crate) struct DayCoverage {
+    pub(crate) start: Timestamp,
+    pub(crate) reported: u64,
+    pub(crate) compared: u64,
+    pub(crate) rebuilt: u64,
+    /// How many files each operator has compared.
+    pub(crate) comparisons: BTreeMap<OperatorId, u64>,
+    /// How many files each operator has rebuilt.
+    pub(crate) rebuilds: BTreeMap<OperatorId, u64>,
+}
+
+impl DayCoverage {
+    /// Returns the number of a time's day since 1970.
+    pub(crate) fn number_of(time: Timestamp) -> i64 {
+        time.unix_seconds().div_euclid(WINDOW_SECONDS.into())
+    }
+}
+
 /// Figures that were computed, and the time until which they are reused.
 pub(super) struct CachedCoverage {
     coverage: Arc<Coverage>,
@@ -100,6 +120,24 @@ impl Store {
         let reuse_until = Instant::now() + (began.elapsed() * REUSE_FACTOR).min(REUSE_MAX);
         *cached = Some(CachedCoverage { coverage: Arc::clone(&coverage), reuse_until });
         Ok(coverage)
+    }
+
+    /// Returns the figures for the day with this [number](DayCoverage::number_of).
+    pub(crate) fn day_coverage(&self, policy: &Policy, day: i64) -> Result<DayCoverage, StoreError> {
+        let since = u32::try_from(day * i64::from(WINDOW_SECONDS)).unwrap_or(0);
+        let (quorum, reports) = (Quorum::of(policy), self.reports(since, since.saturating_add(WINDOW_SECONDS - 1))?);
+        let (comparisons, rebuilds) =
+            (quorum.files_of_operators(&reports, Work::Compared), quorum.files_of_operators(&reports, Work::Rebuilt));
+        let registries = quorum.count(reports);
+        let total = |count: fn(&RegistryCoverage) -> u32| registries.iter().map(count).map(u64::from).sum();
+        Ok(DayCoverage {
+            start: Timestamp::from_unix_seconds(since.into()),
+            reported: total(|registry| registry.reported),
+            compared: total(|registry| registry.compared.releases),
+            rebuilt: total(|registry| registry.rebuilt.releases),
+            comparisons,
+            rebuilds,
+        })
     }
 
     /// Reads the reports about files that were uploaded between two times, the latest hour first.
@@ -144,6 +182,13 @@ impl<'p> Quorum<'p> {
             (delay.is_some() || lacks_releases(*number)).then(|| (self.policy.name_of(operator), delay))
         };
         self.operators.iter().filter_map(of_operator).collect()
+    }
+
+    /// Counts the distinct files for which each operator has done `work`.
+    fn files_of_operators(&self, reports: &[Report], work: Work) -> BTreeMap<OperatorId, u64> {
+        let done: BTreeSet<_> = reports.iter().filter(|report| report.work == work).map(|report| (report.operator, report.file)).collect();
+        let count = |number: u64| done.range((number, 0)..=(number, u64::MAX)).count() as u64;
+        self.operators.iter().map(|(number, operator)| (*operator, count(*number))).collect()
     }
 
     fn count(&self, mut reports: Vec<Report>) -> Vec<RegistryCoverage> {

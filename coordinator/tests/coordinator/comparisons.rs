@@ -32,14 +32,14 @@ fn at(node: &Node, seconds: i64) -> Timestamp {
 }
 
 /// Signs findings `delay` seconds after the upload.
-fn signed(node: &Node, file: &ArtifactId, mut findings: ComparisonFindings, delay: i64) -> FeedItem {
+pub(crate) fn signed(node: &Node, file: &ArtifactId, mut findings: ComparisonFindings, delay: i64) -> FeedItem {
     findings.registry.published_at = Some(at(node, -AGE));
     let builder = Builder { name: "quorate-node".to_owned(), version: "0.1.0".to_owned() };
     let signer = ComparisonSigner::new(&node.key, node.root.operator_id(), &builder, at(node, delay - AGE));
     FeedItem { certificate: node.certificate.clone(), envelope: signer.sign(file, findings).bytes().to_vec() }
 }
 
-fn checked(node: &Node, file: &ArtifactId, delay: i64) -> FeedItem {
+pub(crate) fn checked(node: &Node, file: &ArtifactId, delay: i64) -> FeedItem {
     signed(node, file, findings(CodeStatus::Checked), delay)
 }
 
@@ -56,7 +56,7 @@ async fn submit(running: &Running, items: &[FeedItem]) -> Result<Vec<String>, Co
     Ok(names.collect())
 }
 
-async fn accept(running: &Running, items: &[FeedItem]) {
+pub(crate) async fn accept(running: &Running, items: &[FeedItem]) {
     assert_eq!(submit(running, items).await.unwrap(), vec!["accepted"; items.len()]);
 }
 
@@ -271,13 +271,13 @@ async fn a_release_with_only_comparisons_is_found_and_never_looks_rebuilt() {
         let found = client().get(format!("{}/search?q={typed}", running.http)).send().await.unwrap();
         assert!(found.url().path().starts_with("/package/"), "{typed}: {}", found.url());
         let page = content(found.text().await.unwrap());
-        assert!(page.contains("code is in its commit") && page.contains("There is no rebuild attestation"), "{page}");
-        assert!(["✓", "reproduced", "v-agree"].iter().all(|part| !page.contains(part)), "{page}");
+        assert!(page.contains("in its commit, without a rebuild") && page.contains("Compared by alpha, bravo"), "{page}");
+        assert!(["Rebuilt by", "reproduced", "v-agree"].iter().all(|part| !page.contains(part)), "{page}");
     }
     let page = content(text(&running, "/package/pkg:pypi/click@8.1.9").await);
     assert!(page.contains("flagged by 1 of 3") && page.contains("&lt;script&gt;.py"), "{page}");
     let page = content(text(&running, "/package/pkg:pypi/click").await);
-    assert!(["reproduced", "Source comparisons", "flagged by 1 of 3"].iter().all(|part| page.contains(part)), "{page}");
+    assert!(["Rebuilt by", "Compared by", "flagged by 1 of 3"].iter().all(|part| page.contains(part)), "{page}");
     assert!(text(&running, "/network").await.contains("<strong>3</strong> of <strong>3</strong> nodes signed"));
 }
 

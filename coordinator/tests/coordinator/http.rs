@@ -135,7 +135,7 @@ async fn a_backdoored_artifact_is_suspect_on_every_page_and_its_texts_stay_harml
     assert!(!html.contains("<script") && !html.contains("<img") && !html.contains("href=\"javascript"), "{html}");
     let (_, home) = running.get("/").await;
     let home = String::from_utf8(home).unwrap();
-    assert!(home.find("Needs attention").unwrap() < home.find("Newest verdicts").unwrap());
+    assert!(home.find("What is flagged now?").unwrap() < home.find("Who is working?").unwrap());
     let (status, operators) = running.get("/operators").await;
     assert!(status == 200 && String::from_utf8(operators).unwrap().contains("charlie"));
 }
@@ -213,7 +213,7 @@ async fn the_same_bytes_under_a_second_name_take_no_page_away() {
     assert_eq!(status, 200, "{chooser}");
     let link = format!("/artifact/{}?package=pkg%3Apypi%2Fclick%408.1.8&amp;file=click-8.1.8-py3-none-any.whl", one.digest);
     assert!(chooser.contains(&link) && chooser.contains("from mirror.example/simple"), "{chooser}");
-    let (_, home) = text("/").await;
+    let (_, home) = text("/verdicts").await;
     assert!(home.contains(&link) && home.contains("from mirror.example/simple"), "{home}");
     let (status, page) = text(&link.replace("&amp;", "&")).await;
     assert!(status == 200 && page.contains("Votes") && page.contains("-o verdict.bundle"), "{page}");

@@ -162,6 +162,8 @@ async fn a_new_coordinator_waits_for_its_first_operator() {
     let running = place.start().await;
     assert_eq!(running.get("/healthz").await.0, 200);
     assert_eq!(running.get("/readyz").await, (200, b"no operator has joined this coordinator yet".to_vec()));
+    let (status, page) = running.get("/").await;
+    assert!(status == 200 && String::from_utf8(page).unwrap().contains("waits for its first operator"));
     let (status, metrics) = running.get("/metrics").await;
     assert_eq!((status, String::from_utf8(metrics).unwrap().contains("process_resident_memory_bytes")), (200, true));
     let (status, said) = running.json("/api/v1/verdicts").await;

@@ -2,6 +2,7 @@
 #![expect(clippy::unwrap_used, reason = "tests")]
 
 mod decisions;
+mod releases;
 mod world;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -37,7 +38,9 @@ async fn pages_ignore_parameters_that_they_do_not_know_and_the_api_refuses_them(
     let click = artifact("click", "8.1.7", "");
     let file = format!("/artifact/{}?package=pkg:pypi/click@8.1.7&file={}&", click.digest, click.slot.file);
     for (path, shown) in [
-        ("/?", "Verdicts"),
+        ("/?", "What is flagged now?"),
+        ("/verdicts?", "Newest verdicts"),
+        ("/join?", "The rules"),
         ("/?state=reproduced&", "click"),
         ("/search?q=clack&", "clack"),
         ("/package/pkg:pypi/click?", "8.1.7"),
@@ -64,15 +67,15 @@ async fn people_find_what_they_type_however_they_type_it() {
     let world = World::start().await;
     let click = artifact("click", "8.1.7", "").digest;
     let hex = click.to_hex();
-    let file = format!("/artifact/{click}");
+    let (file, release) = (format!("/artifact/{click}"), "/package/pkg:pypi/click@8.1.7");
     for (typed, expected) in [
         ("click", "/package/pkg:pypi/click"),
         ("\tCLICK ", "/package/pkg:pypi/click"),
         ("pkg:pypi/click", "/package/pkg:pypi/click"),
-        ("click 8.1.7", &file),
-        ("Click==8.1.7", &file),
-        ("pypi:click@v8.1.7", &file),
-        ("pkg:pypi/click@8.1.7", &file),
+        ("click 8.1.7", release),
+        ("Click==8.1.7", release),
+        ("pypi:click@v8.1.7", release),
+        ("pkg:pypi/click@8.1.7", release),
         ("click-8.1.7-py3-none-any.whl", &file),
         ("CLICK-8.1.7-PY3-NONE-ANY.WHL", &file),
         (&hex, &file),
@@ -80,7 +83,7 @@ async fn people_find_what_they_type_however_they_type_it() {
         (&hex[..12], &file),
         ("npm:@babel/parser", "/package/pkg:npm/%40babel/parser"),
         ("@BABEL/parser", "/package/pkg:npm/%40babel/parser"),
-        ("@babel/parser@7.23.0", "/artifact/"),
+        ("@babel/parser@7.23.0", "/package/pkg:npm/%40babel/parser@7.23.0"),
         ("parser-7.23.0.tgz", "/artifact/"),
     ] {
         let (found, page) = search(&world, typed).await;
@@ -143,7 +146,8 @@ async fn every_link_leads_somewhere_and_every_page_is_small_and_shows_strangers_
         let links: BTreeSet<_> = links.map(|link| link.split('#').next().unwrap().to_owned()).collect();
         open.extend(links.into_iter().filter(|link| !seen.contains_key(link)));
     }
-    for kind in ["/package/", "/artifact/", "/operator/", "/incidents", "/registries", "/network", "/?state=", "/api/v1/"] {
+    for kind in ["/package/", "/artifact/", "/operator/", "/incidents", "/registries", "/network", "/verdicts?state=", "/join", "/api/v1/"]
+    {
         assert!(seen.keys().any(|path| path.starts_with(kind)), "no page has a link to {kind}: {seen:?}");
     }
 }
@@ -250,6 +254,9 @@ async fn no_page_scrolls_sideways_or_breaks_a_rule_of_accessibility() {
     let (bad, split) = (artifact("click", "8.2.0", "bad").digest, artifact("twofold", "2.0", "one").digest);
     let paths = [
         "/",
+        "/verdicts",
+        "/join",
+        "/package/pkg:pypi/nothing",
         "/search",
         "/search?q=clikc",
         "/package/pkg:pypi/click",

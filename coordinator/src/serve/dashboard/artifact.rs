@@ -1,8 +1,8 @@
 //! Renders the page of one artifact: the verdict, the votes, the differences and the proof.
 
-mod changes;
+pub(super) mod changes;
 mod outside;
-mod record;
+pub(super) mod record;
 
 use std::sync::Arc;
 use std::time::SystemTime;
@@ -16,12 +16,14 @@ use quorate_report::advice::{Decision, steps_since};
 use quorate_tally::{Flag, Proposal, State, Verdict, Vote};
 
 use super::artifact_data::ArtifactData;
+use super::join::Owner;
 use super::layout::{artifact_path, columns, decision_badge, departure_badge, flag_badge, operator_path, package_path, state_name};
 use super::listed::{Answer, shared_sources};
-use super::{advice, advised, declared, evidence, git_links, inputs, proof, words};
+use super::{advice, advised, declared, evidence, git_links, inputs, maintainers, proof, release, words};
 use crate::serve::site::Site;
 use crate::store::VerdictView;
 use crate::verdicts::advisories::{Bulletin, behind};
+use crate::verdicts::release::Release;
 use crate::verdicts::taint::Taint;
 
 /// Largest number of votes on a page. Usual policies have far fewer operators.
@@ -54,11 +56,11 @@ impl ArtifactData {
         }
     }
 
-    pub(super) fn render(&self, site: &Site) -> Html {
+    pub(super) fn render(&self, site: &Site, release: Option<&Release>, owner: &Owner) -> Html {
         let (name, version) = words::package(&self.artifact.slot.package);
         html! {
             nav class="crumbs" aria-label="Where you are" {
-                a href="/" { "Verdicts" } " / "
+                a href="/" { "Overview" } " / "
                 a href=(package_path(&self.artifact.slot.package.without_version())) { (name) } " / "
                 a href=(package_path(&self.artifact.slot.package)) { (version) }
             }
@@ -69,7 +71,7 @@ impl ArtifactData {
                 p class="digest" { code class="break" { (self.artifact.digest) } }
             }
             @match &self.view {
-                Some(view) => (self.verdict(view, site)),
+                Some(view) => (self.verdict(view, site, release, owner)),
                 None => section class="banner d-hold" {
                     div class="big" { (decision_badge(Decision::Hold)) }
                     p { "Operators have checked this file, but there is no verdict yet. Reload this page in a moment." }
@@ -79,7 +81,7 @@ impl ArtifactData {
     }
 
     /// Renders the decision, the code to review, what to do, and then the evidence.
-    fn verdict(&self, view: &VerdictView, site: &Site) -> Html {
+    fn verdict(&self, view: &VerdictView, site: &Site, release: Option<&Release>, owner: &Owner) -> Html {
         let verdict = &view.verdict;
         let results: Vec<_> = self.found.results.iter().map(|(_, _, result)| Arc::clone(result)).collect();
         let answer = Answer::of(&site.policy, verdict, &results);
@@ -93,6 +95,13 @@ impl ArtifactData {
         html! {
             @if let Some(taint) = &taint { (inputs::taint(taint, verdict.state == State::Compromised)) }
             (banner(view, &summary))
+            @if let Some(release) = release.filter(|release| release.decision() != answer.decision) {
+                p class="break" {
+                    "That is the answer of " code { "quorate verify" } " about this file, which counts only rebuilds. A scan of "
+                    a href=(package_path(&release.package)) { "the whole release" } " gives " strong { (release.decision().word()) } ". "
+                    (release::explanation(release))
+                }
+            }
             (self.declared(verdict, site))
             @if verdict.finding.is_some() && verdict.quorum_headline().is_none() {
                 p class="quiet" { "The details below come from fewer operators than a quorum, so the network has not confirmed them." }
@@ -100,6 +109,9 @@ impl ArtifactData {
             (self.news(verdict))
             @let base = self.track_record().and_then(|record| record.since.as_deref());
             (advice::render(&steps_since(verdict, answer.is_held, self.proposal(verdict, site).as_ref(), base)))
+            @if answer.decision != Decision::Pass && verdict.state != State::Compromised && !verdict.flags.contains(&Flag::Drill) {
+                (maintainers::advice(&self.artifact.slot.package, owner))
+            }
             (inputs::built_with(self.builds.as_ref()))
             (self.vote_table(verdict, answer.decision))
             (outside::render(verdict, answer.decision))
@@ -111,7 +123,7 @@ impl ArtifactData {
     }
 
     /// Renders what is new about the release. Injected lines go before departures.
-    fn news(&self, verdict: &Verdict) -> Html {
+    pub(super) fn news(&self, verdict: &Verdict) -> Html {
         let record = html! { @if let Some(record) = self.track_record() { (record::render(record, &self.artifact.slot.package)) } };
         let members = html! {
             @if let Some((account, report)) = &self.account { (changes::render(account, report.as_ref())) }

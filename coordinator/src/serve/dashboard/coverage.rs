@@ -79,11 +79,29 @@ fn row(figures: &RegistryCoverage) -> Html {
     }
 }
 
-/// Renders a share. It is rounded down, so that 100% means every release.
-fn share(covered: &Covered, reported: u32) -> Html {
-    let permille = u64::from(covered.releases) * 1000 / u64::from(reported.max(1));
+/// Renders how soon the releases of the last 24 hours had their quorums.
+pub(super) fn delays(coverage: &Coverage) -> Html {
     html! {
-        strong { (permille / 10) "." (permille % 10) "%" }
+        @if coverage.registries.is_empty() { p { "No operator has reported a release from the last 24 hours." } } @else {
+            p { "These are the median times from an upload to a quorum, for the releases of the last 24 hours." }
+            ul class="shares" { @for registry in &coverage.registries {
+                @for (work, covered) in [("compared", &registry.compared), ("rebuilt", &registry.rebuilt)] {
+                    @if let Some(median) = covered.median_delay_seconds {
+                        li {
+                            strong { (duration(median)) } " until " (work)
+                            span class="detail" { (words::number(covered.releases.into())) " of " (words::number(registry.reported.into())) " releases of " (registry.registry.osv_ecosystem()) }
+                        }
+                    }
+                }
+            } }
+        }
+        p { a href="/coverage" { "Coverage →" } }
+    }
+}
+
+fn share(covered: &Covered, reported: u32) -> Html {
+    html! {
+        strong { (words::percent(covered.releases.into(), reported.into())) }
         span class="detail" { (words::number(covered.releases.into())) " of " (words::number(reported.into())) }
     }
 }

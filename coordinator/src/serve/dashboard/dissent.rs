@@ -5,7 +5,7 @@ use std::cmp::Reverse;
 use quorate_proto::OperatorId;
 use quorate_tally::Vote;
 
-use super::home::{VERDICTS_READ, needing_attention};
+use super::verdict_list::{VERDICTS_READ, needing_attention};
 use crate::store::{Store, StoreError, VerdictFilter, VerdictView};
 
 /// Verdicts that at least one vote contradicts, the newest first.

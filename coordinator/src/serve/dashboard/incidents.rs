@@ -9,9 +9,9 @@ use quorate_tally::{Policy, Severity, State};
 
 use super::advised::Advised;
 use super::declared::Declared;
-use super::home::{VERDICTS_READ, needing_attention, table};
 use super::layout::{artifact_path, columns, decision_badge};
 use super::listed::Listed;
+use super::verdict_list::{VERDICTS_READ, needing_attention, table};
 use super::words;
 use crate::store::{Store, StoreError, VerdictView};
 use crate::verdicts::drill::{DrillView, Status, in_log};

@@ -10,14 +10,11 @@ use super::listed::Listed;
 use super::words;
 
 /// The pages in the navigation.
-const PAGES: [(&str, &str); 6] = [
-    ("/", "Verdicts"),
-    ("/incidents", "Incidents"),
-    ("/coverage", "Coverage"),
-    ("/registries", "Registries"),
-    ("/operators", "Operators"),
-    ("/network", "Network"),
-];
+const PAGES: [(&str, &str); 4] = [("/", "Overview"), ("/incidents", "Incidents"), ("/operators", "Operators"), ("/join", "Join")];
+
+/// The pages in the footer.
+const FURTHER_PAGES: [(&str, &str); 4] =
+    [("/verdicts", "Verdicts"), ("/coverage", "Coverage"), ("/registries", "Registries"), ("/network", "Network")];
 
 /// Votes that are drawn beside a verdict. The numbers count all.
 const DOTS_SHOWN: usize = 20;
@@ -57,6 +54,7 @@ impl Frame<'_> {
                     }
                     main id="content" class="wide" { (body) }
                     footer class="wide" {
+                        nav class="links" aria-label="Further pages" { @for (path, name) in FURTHER_PAGES { a href=(path) { (name) } } }
                         p { "You do not have to trust this page: " code { "quorate verify" } " computes every verdict again from the signed rebuild attestations." }
                         p { "Key of the transparency log: " code class="break" { (self.vkey) } }
                     }
@@ -72,7 +70,7 @@ pub(super) fn message(title: &str, text: &str) -> Html {
         section class="message" {
             h1 { (title) }
             p { (words::plain(text, 400)) }
-            p { a href="/" { "Back to all verdicts" } }
+            p { a href="/" { "Back to the overview" } }
         }
     }
 }

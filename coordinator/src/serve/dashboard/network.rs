@@ -7,9 +7,9 @@ use quorate_proto::{OperatorId, Timestamp};
 use quorate_tally::{Policy, State};
 use quorate_tlog::SignedNote;
 
-use super::home::table;
 use super::layout::{columns, operator_path};
 use super::listed::Listed;
+use super::verdict_list::table;
 use super::words;
 use crate::store::{NodeSummary, Store, StoreError, VerdictFilter};
 

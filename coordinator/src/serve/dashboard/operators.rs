@@ -1,4 +1,6 @@
-//! Renders the list of operators, with their disagreements and broken rules.
+//! Renders the list of operators with their status, work and concerns, and the volunteers.
+
+use std::collections::BTreeMap;
 
 use maud::{Html, html};
 use quorate_proto::{OperatorId, Timestamp};
@@ -8,8 +10,10 @@ use super::declared::Declared;
 use super::dissent::{self, Dissents};
 use super::layout::{columns, operator_path};
 use super::words;
+use crate::attendance::{Member, Presence};
 use crate::members::volunteers::{self, Volunteer};
-use crate::store::{NodeSummary, Store, StoreError};
+use crate::store::{DayCoverage, NodeSummary, Store, StoreError};
+use crate::verdicts::survey::{DAYS, Survey};
 
 /// Largest number of operators on the page. Usual policies have far fewer.
 const OPERATORS_SHOWN: usize = 150;
@@ -29,6 +33,9 @@ pub(super) struct Operators {
 struct Row {
     name: String,
     operator: OperatorId,
+    presence: Presence,
+    /// The new files that it has compared, and rebuilt, in the days of the survey. `None` before the first survey.
+    work: Option<[u64; 2]>,
     nodes: Vec<NodeSummary>,
     marks: usize,
     /// The number of recent verdicts that the operator contradicts.
@@ -38,15 +45,19 @@ struct Row {
 }
 
 impl Operators {
-    pub(super) fn load(store: &Store, policy: &Policy) -> Result<Self, StoreError> {
+    pub(super) fn load(store: &Store, policy: &Policy, survey: Option<&Survey>, now: Timestamp) -> Result<Self, StoreError> {
         let contradicted = Dissents::load(store)?;
-        let row = |operator: &OperatorId| {
-            let (nodes, marks, record) = (store.nodes_last_seen(*operator)?, store.marks_of(*operator)?.len(), store.record_of(*operator)?);
-            let revokes = Declared::by(store, *operator).revokes();
-            let dissents = contradicted.of(*operator).count();
-            Ok(Row { name: policy.name_of(operator), operator: *operator, nodes, marks, dissents, record, revokes })
+        let row = |member: Member| {
+            let (operator, presence) = (member.operator, member.presence(now));
+            let (nodes, marks, record) = (store.nodes_of(operator)?, store.marks_of(operator)?.len(), store.record_of(operator)?);
+            let (revokes, dissents) = (Declared::by(store, operator).revokes(), contradicted.of(operator).count());
+            let total = |survey: &Survey, files: fn(&DayCoverage) -> &BTreeMap<OperatorId, u64>| {
+                survey.days.iter().filter_map(|day| files(day).get(&operator)).sum()
+            };
+            let work = survey.map(|survey| [total(survey, |day| &day.comparisons), total(survey, |day| &day.rebuilds)]);
+            Ok(Row { name: member.name, operator, presence, work, nodes, marks, dissents, record, revokes })
         };
-        let mut rows = policy.enrolled().iter().take(OPERATORS_SHOWN).map(row).collect::<Result<Vec<_>, StoreError>>()?;
+        let mut rows = Member::all(store, policy)?.into_iter().take(OPERATORS_SHOWN).map(row).collect::<Result<Vec<_>, StoreError>>()?;
         rows.sort_by(|a, b| a.name.cmp(&b.name));
         let mut volunteers =
             volunteers::all(&store.state()).map_err(|source| StoreError::Io { activity: "reading the volunteers", source })?;
@@ -66,12 +77,13 @@ impl Operators {
                 }
             }
             table class="list" {
-                (columns(&["Operator", "Concerns", "Nodes", "Log entries", "Last seen (UTC)"], &["Nodes", "Log entries"]))
+                (columns(&["Operator", "Status", "Compared", "Rebuilt", "Concerns"], &["Compared", "Rebuilt"]))
                 tbody { @for row in &self.rows { (row.render()) } }
             }
-            p class="quiet" { (dissent::scope()) }
+            p class="quiet" { "The numbers count the files of the last " (DAYS) " days that an operator has checked within a day of their upload. " (dissent::scope()) }
             @if self.all > self.rows.len() { p class="quiet" { "Only " (self.rows.len()) " of " (self.all) " are shown. " a href="/api/v1/operators" { "All operators (JSON)" } } }
             @if !self.volunteers.is_empty() { (self.render_volunteers()) }
+            p { a href="/join" { "Join this network →" } }
         }
     }
 
@@ -109,10 +121,13 @@ impl Row {
     }
 
     fn render(&self) -> Html {
-        let last: Option<Timestamp> = self.nodes.iter().filter_map(|node| node.last).max();
         html! {
             tr {
                 td data-label="Operator" class="break" { a href=(operator_path(&self.operator)) { strong { (words::plain(&self.name, 64)) } } }
+                td data-label="Status" class="break" { (status(&self.presence)) }
+                @for (at, label) in ["Compared", "Rebuilt"].into_iter().enumerate() {
+                    td data-label=(label) class="num" { (self.work.map_or_else(|| "–".to_owned(), |work| words::number(work[at]))) }
+                }
                 td data-label="Concerns" {
                     @if self.is_clean() { span class="quiet" { "none found" } }
                     @if self.dissents > 0 {
@@ -123,10 +138,19 @@ impl Row {
                     @if self.marks > 0 { span class="badge flag" { (words::counted(self.marks, "broken rule")) } " " }
                     @if self.record.is_follower() { span class="badge flag" { "independence unproven" } span class="detail" { "All its votes may be copies" } }
                 }
-                td data-label="Nodes" class="num" { (self.nodes.len()) }
-                td data-label="Log entries" class="num" { (words::number(self.nodes.iter().map(|node| node.entries).sum())) }
-                td data-label="Last seen" class="time" { @if let Some(last) = last { (words::time(last)) } @else { "never" } }
             }
+        }
+    }
+}
+
+fn status(presence: &Presence) -> Html {
+    html! {
+        @match presence {
+            Presence::Working => span class="badge v-agree" { "working" },
+            Presence::Logging => { span class="badge v-neutral" { "active" } span class="detail" { "It sends no reports, but has signed a result within a day." } }
+            Presence::Paused(reason) => { span class="badge v-failed" { "paused" } span class="detail" { (words::plain(reason, 200)) } }
+            Presence::Silent(Some(time)) => { span class="badge v-differ" { "stopped" } span class="detail" { "Last seen " (words::time(*time)) " UTC" } }
+            Presence::Silent(None) => span class="badge v-differ" { "never started" },
         }
     }
 }

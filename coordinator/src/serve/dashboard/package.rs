@@ -1,53 +1,111 @@
-//! Renders the page of a package, with a strip of the decisions about its releases, and that of one release, with its files.
+//! The page of a package, which is a timeline of its releases, and the page of one release, with its files.
+
+use std::collections::BTreeSet;
 
 use maud::{Html, html};
-use quorate_proto::ArtifactId;
+use quorate_proto::result::RebuildResult;
+use quorate_proto::{Purl, Timestamp};
 use quorate_report::advice::Decision;
+use quorate_tally::Policy;
 
 use super::advised::Advised;
-use super::comparisons::Comparisons;
-use super::home::why;
-use super::layout::{artifact_path, columns, decision_badge, decision_cell, feed_path, package_path, state_name, tally, undecided_cell};
-use super::listed::Listed;
-use super::package_data::{Package, STRIP_MAX};
-use super::{inputs, words};
+use super::join::Owner;
+use super::layout::{artifact_path, columns, decision_badge, feed_path, package_path, state_name};
+use super::{badge, comparisons, inputs, maintainers, release, words};
+use crate::store::{Store, StoreError};
 use crate::verdicts::built_with::BuiltWith;
+use crate::verdicts::release::{RebuiltFile, Release, ReleaseReader};
 
-/// Files that the table names for each release.
-const FILES_NAMED: usize = 4;
+/// The most releases in the timeline, and the number of attestations after which it ends earlier.
+const RELEASES_SHOWN: usize = 20;
+const ATTESTATIONS_READ: usize = 300;
+
+/// The most releases that are only linked.
+const OTHERS_SHOWN: usize = 80;
+
+/// The most files on the page of a release.
+const FILES_SHOWN: usize = 70;
+
+/// The data of the page of a package or a release.
+pub(super) struct Package {
+    /// The package, with the version that was asked for.
+    pub asked: Purl,
+    /// The release that was asked for, or else the newest ones.
+    timeline: Vec<Release>,
+    /// The other known releases, the newest first.
+    others: Vec<Purl>,
+    is_truncated: bool,
+    /// Whether the log names no release, not even one of a canary test.
+    is_unlogged: bool,
+    advised: Advised,
+    /// The change to review in the first release of the timeline.
+    change: Html,
+    builds: Option<BuiltWith>,
+}
 
 impl Package {
+    pub(super) fn load(store: &Store, policy: &Policy, asked: Purl, now: Timestamp) -> Result<Self, StoreError> {
+        let reader = ReleaseReader::new(store, policy, now);
+        let versions = reader.versions_of(&asked)?;
+        let (is_truncated, is_unlogged) = (versions.is_truncated, versions.releases.is_empty());
+        let (mut timeline, mut others) = (Vec::<Release>::new(), Vec::new());
+        if asked.version().is_some() {
+            timeline.extend(reader.read(&asked)?);
+        }
+        for release in versions.releases.into_iter().filter(|release| release.version() != asked.version()) {
+            let has_room = timeline.len() < RELEASES_SHOWN && timeline.iter().map(Release::attestations).sum::<usize>() < ATTESTATIONS_READ;
+            if asked.version().is_none() && has_room { timeline.extend(reader.read(&release)?) } else { others.push(release) }
+        }
+        let advised = Advised::about(store, policy, |one| one.concerns(&asked));
+        let builds = match timeline.first().and_then(Release::worst_rebuilt) {
+            _ if !advised.is_empty() => BuiltWith::of_package(store, &asked)?,
+            Some(file) if asked.version().is_some() => BuiltWith::of_verdict(store, &file.view.verdict)?,
+            _ => None,
+        };
+        let change = timeline.first().map_or_else(|| Ok(html! {}), |first| release::change_to_review(store, first))?;
+        Ok(Self { asked, timeline, others, is_truncated, is_unlogged, advised, change, builds })
+    }
+
+    /// Returns whether an operator has checked any release.
+    pub(super) fn has_releases(&self) -> bool {
+        !self.others.is_empty() || self.timeline.iter().any(|release| release.answer.file.is_some())
+    }
+
+    pub(super) fn is_unknown(&self) -> bool {
+        self.is_unlogged && self.timeline.is_empty() && self.advised.is_empty()
+    }
+
     pub(super) fn title(&self) -> String {
         let (name, version) = words::package(&self.asked);
         if version.is_empty() { name } else { format!("{name} {version}") }
     }
 
-    pub(super) fn render(&self, advised: &Advised, comparisons: &Comparisons, builds: Option<&BuiltWith>) -> Html {
-        let (name, version) = words::package(&self.asked);
-        let all = self.asked.without_version();
-        // The verdicts of other releases are left out then, so that nobody takes them for this one's.
-        let is_only_compared =
-            !comparisons.is_empty() && if version.is_empty() { self.releases.is_empty() } else { self.chosen().is_none() };
+    pub(super) fn render(&self, owner: &Owner) -> Html {
+        if !self.has_releases() && !self.advised.is_empty() {
+            return self.advised.page(&self.title(), self.builds.as_ref());
+        }
+        let ((name, version), all) = (words::package(&self.asked), self.asked.without_version());
+        let first = self.timeline.first();
         html! {
             nav class="crumbs" aria-label="Where you are" {
-                a href="/" { "Verdicts" } " / "
+                a href="/" { "Overview" } " / "
                 @if version.is_empty() { (name) } @else { a href=(package_path(&all)) { (name) } " / " (version) }
             }
             section class="lead" {
                 h1 { (name) @if !version.is_empty() { " " span class="ver" { (version) } } }
                 p class="file" { span class="eco" { (words::plain(self.asked.package_type(), 20)) } " " code class="break" { (words::plain(&self.asked.to_string(), 300)) } }
             }
-            (advised.render())
-            @if advised.is_empty() || (version.is_empty() && !is_only_compared) { (self.banner(is_only_compared)) }
-            @if !is_only_compared {
-                (self.strip())
-                @if self.chosen().is_some() { (self.files()) } @else { (self.table()) }
-                @if self.truncated {
-                    p class="quiet" { "This package has more files than this page reads. Some releases are missing." }
-                }
+            (self.advised.render())
+            @if self.advised.is_empty() || version.is_empty() { (self.banner()) }
+            (self.change)
+            @if !self.timeline.is_empty() { (self.table()) }
+            @if let Some(release) = first.filter(|_| !version.is_empty()) { (files(release)) (comparisons::render(&release.compared)) }
+            (self.other_releases())
+            (inputs::built_with(self.builds.as_ref()))
+            @if let Some(release) = first.filter(|release| !release.is_verified() && self.advised.is_empty()) {
+                (maintainers::advice(&release.package, owner))
             }
-            (comparisons.render())
-            (inputs::built_with(builds))
+            (badge::section(&all, first.filter(|_| version.is_empty()), owner))
             section aria-labelledby="affected" {
                 h2 id="affected" { "If this package is compromised" }
                 p { "Find everything that was built with it or from it:" }
@@ -58,121 +116,126 @@ impl Package {
     }
 
     /// Renders the decision about the release that was asked for, or else about the newest one.
-    fn banner(&self, is_only_compared: bool) -> Html {
-        let version = words::package(&self.asked).1;
-        let at = if version.is_empty() { (!self.releases.is_empty()).then_some(0) } else { self.chosen() };
-        let decision = at.map_or(Decision::Hold, |at| self.decision(at));
-        let verdict = at.and_then(|at| self.gravest.get(&at)).map(|listed| &listed.view.verdict);
+    fn banner(&self) -> Html {
+        let Some((first, older)) = self.timeline.split_first() else {
+            return html! {
+                section class="banner d-hold" aria-label="Decision" {
+                    @if self.asked.version().is_some() && !self.others.is_empty() {
+                        p class="meaning break" { "No operator has checked version " (words::package(&self.asked).1) ". The known releases are listed below." }
+                    } @else { p class="meaning" { "There is no verdict on it yet. Canary tests are not counted." } }
+                }
+            };
+        };
+        let which = if self.asked.version().is_some() { "Release" } else { "Newest release:" };
+        let flagged = older.iter().filter(|release| release.is_flagged()).count();
         html! {
-            section class={ "banner d-" (decision.name()) } aria-label="Decision" {
-                div class="big" {
-                    (decision_badge(decision))
-                    @if let Some(at) = at.filter(|_| version.is_empty()) {
-                        strong class="break" { "Newest release: " (words::plain(&self.releases[at].version, 60)) }
-                    }
-                    @if let Some(verdict) = verdict { (state_name(verdict.state)) }
-                }
-                @if let Some(verdict) = verdict {
-                    p class="meaning break" { (words::headline(verdict)) "." }
-                    @if decision != Decision::Pass { p { a href=(artifact_path(&verdict.artifact)) { "See the evidence and what to do →" } } }
-                } @else if is_only_compared {
-                    p class="meaning" { "There is no rebuild attestation about this " @if version.is_empty() { "package" } @else { "release" } "." }
-                } @else if at.is_none() {
-                    p class="meaning break" { "No operator has checked version " (version) ". The known releases are listed below." }
-                } @else {
-                    p class="meaning" { "A file of this release has no verdict yet." }
-                }
-            }
+            (release::banner(first, &format!("{which} {}", words::package(&first.package).1)))
+            @if flagged > 0 { p class="warn" { "The list below also has " (words::counted(flagged, "flagged release")) "." } }
         }
     }
 
-    /// Renders one link for each release, newest first.
-    fn strip(&self) -> Html {
-        html! {
-            section aria-labelledby="releases" {
-                h2 id="releases" { "Releases" span class="by" { (words::number(self.releases.len() as u64)) ", newest first" } }
-                ol class="strip" { @for (at, release) in self.releases.iter().enumerate().take(STRIP_MAX) {
-                    @let decision = self.decision(at);
-                    li class={ "d-" (decision.name()) } {
-                        a href=(package_path(&release.package)) title=(decision.word()) aria-current=[(self.chosen() == Some(at)).then_some("page")] {
-                            span class="hidden" { (decision.word()) " " }
-                            span class="mark" aria-hidden="true" { (words::mark(decision)) } (words::plain(&release.version, 40))
-                        }
-                    }
-                } }
-                @if self.releases.len() > STRIP_MAX { p class="quiet" { "Only the newest " (STRIP_MAX) " are shown. Search for a name with a version to find others." } }
-            }
-        }
-    }
-
-    /// Renders the newest releases, each with its files and what changed.
     fn table(&self) -> Html {
         html! {
-            table class="list" {
-                (columns(&["Decision", "Release", "Files", "Changes since the previous release"], &[]))
-                tbody { @for (at, changes) in &self.shown {
-                    @let release = &self.releases[*at];
-                    @let gravest = self.gravest.get(at);
-                    tr {
-                        @if let Some(listed) = gravest { (decision_cell(listed.answer.decision, &listed.view.verdict)) } @else { (undecided_cell()) }
-                        td data-label="Release" class="break" {
-                            a href=(package_path(&release.package)) { strong { (words::plain(&release.version, 60)) } }
-                            @if let Some(sources) = gravest.and_then(|listed| listed.sources.as_ref()) { span class="detail" { "source: " (sources) } }
-                        }
-                        td data-label="Files" class="pkg" {
-                            @for (file, _) in release.files.iter().take(FILES_NAMED) { a class="file" href=(artifact_path(file)) { (words::plain(file.slot.file.as_str(), 120)) } }
-                            @if release.files.len() > FILES_NAMED { span class="file" { "and " (release.files.len() - FILES_NAMED) " more" } }
-                        }
-                        td data-label="Changes" class="changes" {
-                            @let headline = gravest.and_then(|listed| listed.view.verdict.quorum_headline());
-                            @if let Some(headline) = &headline { span class="break" { (words::plain(headline, 240)) } }
-                            @if changes.is_empty() && headline.is_none() { "–" }
-                            @for change in changes { span { (change) } }
-                        }
+            section aria-labelledby="releases" {
+                h2 id="releases" {
+                    @if self.asked.version().is_some() { "Checks" } @else {
+                        "Releases" span class="by" { (words::number((self.timeline.len() + self.others.len()) as u64)) ", newest first" }
                     }
-                } }
-            }
-            @if self.releases.len() > self.shown.len() {
-                p class="quiet" { "Only the newest " (self.shown.len()) " of " (self.releases.len()) " releases are in this table. Choose another one in the strip." }
+                }
+                table class="list" {
+                    (columns(&["Decision", "Release", "Uploaded (UTC)", "Checks", "Reason"], &[]))
+                    tbody { @for (at, release) in self.timeline.iter().enumerate() { (row(release, self.timeline.get(at + 1))) } }
+                }
             }
         }
     }
 
-    /// Renders the files of the release that was asked for.
-    fn files(&self) -> Html {
-        let all = self.chosen().map_or(0, |at| self.releases[at].files.len());
+    fn other_releases(&self) -> Html {
         html! {
-            section aria-labelledby="files" {
-                h2 id="files" { "Files" }
-                table class="list" {
-                    (columns(&["Decision", "File", "Votes", "Since (UTC)"], &[]))
-                    tbody { @for (file, view) in &self.files { (row(file, view.as_ref())) } }
+            @if !self.others.is_empty() {
+                section aria-labelledby="others" {
+                    h2 id="others" { @if self.asked.version().is_some() { "Other releases" } @else { "Older releases" } }
+                    ul class="versions" { @for release in self.others.iter().take(OTHERS_SHOWN) {
+                        li { a href=(package_path(release)) { (words::package(release).1) } }
+                    } }
                 }
-                @if all > self.files.len() { p class="quiet" { "Only " (self.files.len()) " of " (all) " files are shown." } }
             }
-            @for (_, changes) in self.shown.iter().filter(|(_, changes)| !changes.is_empty()) {
-                section aria-labelledby="changes" {
-                    h2 id="changes" { "Changes since the previous release" }
-                    ul { @for change in changes { li class="break" { (change) } } }
-                }
+            @if self.is_truncated || self.others.len() > OTHERS_SHOWN {
+                p class="quiet" { "Some releases are not shown. Search for a name with a version to find one." }
             }
         }
     }
 }
 
-fn row(file: &ArtifactId, listed: Option<&Listed>) -> Html {
-    let view = listed.map(|listed| &listed.view);
+fn row(release: &Release, before: Option<&Release>) -> Html {
     html! {
         tr {
-            @if let Some(listed) = listed { (decision_cell(listed.answer.decision, &listed.view.verdict)) } @else { (undecided_cell()) }
-            td data-label="File" class="pkg" {
-                a class="break" href=(artifact_path(file)) { (words::plain(file.slot.file.as_str(), 120)) }
-                @if let Some(origin) = words::origin(&file.slot.package) { span class="file" { "from " (origin) } }
-                @if view.is_some_and(|view| !view.verdict.other_digests.is_empty()) { span class="file" { code { (words::short(&file.digest.to_string())) "…" } } }
-                @if let Some(listed) = listed { (why(listed)) }
+            td data-label="Decision" { (decision_badge(release.decision())) }
+            td data-label="Release" class="break" { a href=(package_path(&release.package)) { strong { (words::package(&release.package).1) } } }
+            td data-label="Uploaded (UTC)" class="time" {
+                @if let Some(time) = release.uploaded() { time datetime=(time) { (words::time(time)) } } @else { "not stated" }
             }
-            td data-label="Votes" class="cast" { @if let Some(listed) = listed { (tally(listed)) } @else { "–" } }
-            td data-label="Since (UTC)" class="time" { @if let Some(view) = view { time datetime=(view.time) { (words::time(view.time)) } } @else { "–" } }
+            td data-label="Checks" class="changes" { (release::checks(release)) }
+            td data-label="Reason" class="changes" {
+                span { (release::explanation(release)) }
+                @for change in before.map_or_default(|before| changed_build(before, release)) { span class="detail" { (change) } }
+            }
+        }
+    }
+}
+
+/// Returns how the source and the tools of a release's rebuild differ from those of the release before it.
+fn changed_build(before: &Release, release: &Release) -> Vec<String> {
+    fn build(release: &Release) -> Option<(&str, BTreeSet<&str>)> {
+        let result: &RebuildResult =
+            release.rebuilt.first()?.results.iter().map(|one| one.result()).find(|result| result.source.is_some())?;
+        Some((result.source.as_ref()?.uri.as_str(), result.toolchain.iter().map(|tool| tool.name.as_str()).collect()))
+    }
+    let Some(((source_before, tools_before), (source, tools))) = build(before).zip(build(release)) else { return Vec::new() };
+    let mut changes = Vec::new();
+    if source != source_before {
+        changes.push(format!("source: {} → {}", words::plain(source_before, 100), words::plain(source, 100)));
+    }
+    // A release without a build names no tools.
+    if !tools.is_empty() && !tools_before.is_empty() {
+        for (change, names) in [("new tools", &tools - &tools_before), ("tools no longer used", &tools_before - &tools)] {
+            let names = words::plain(&names.into_iter().collect::<Vec<_>>().join(", "), 100);
+            changes.extend((!names.is_empty()).then(|| format!("{change}: {names}")));
+        }
+    }
+    changes
+}
+
+/// Renders the rebuilt files of a release, the deciding one first.
+fn files(release: &Release) -> Html {
+    let worst = release.worst_rebuilt().filter(|_| release.decision() != Decision::Pass);
+    let others = release.rebuilt.iter().filter(|file| Some(file.artifact()) != worst.map(RebuiltFile::artifact));
+    html! {
+        @if !release.rebuilt.is_empty() {
+            section aria-labelledby="files" {
+                h2 id="files" { "Rebuilds" }
+                table class="list" {
+                    (columns(&["File", "State", "Votes", "Since (UTC)"], &[]))
+                    tbody { @for file in worst.into_iter().chain(others).take(FILES_SHOWN) { (file_row(file)) } }
+                }
+                @if release.rebuilt.len() > FILES_SHOWN { p class="quiet" { "Only " (FILES_SHOWN) " of " (release.rebuilt.len()) " files are shown." } }
+            }
+        }
+    }
+}
+
+fn file_row(file: &RebuiltFile) -> Html {
+    let (artifact, verdict) = (file.artifact(), &file.view.verdict);
+    html! {
+        tr {
+            td data-label="File" class="pkg" {
+                a class="break" href=(artifact_path(artifact)) { (words::plain(artifact.slot.file.as_str(), 120)) }
+                @if let Some(origin) = words::origin(&artifact.slot.package) { span class="file" { "from " (origin) } }
+                @if !verdict.other_digests.is_empty() { span class="file" { code { (words::short(&artifact.digest.to_string())) "…" } } }
+            }
+            td data-label="State" { (state_name(verdict.state)) }
+            td data-label="Votes" class="cast" { span class="tally" { (verdict.vote_summary()) } }
+            td data-label="Since (UTC)" class="time" { time datetime=(file.view.time) { (words::time(file.view.time)) } }
         }
     }
 }

@@ -7,9 +7,10 @@ use serde::Deserialize;
 
 use super::advised::Advised;
 use super::chooser::Chooser;
+use super::join::Owner;
 use super::layout::{artifact_path, package_path};
 use super::typed::{Typed, release_of_file};
-use super::words;
+use super::{maintainers, words};
 use crate::store::{Budget, Store, StoreError};
 
 /// Longest text that is searched, in characters. The rest is ignored.
@@ -142,14 +143,10 @@ impl Search {
         // Known packages without the version that was typed. Their pages show the versions that there are.
         let mut other_versions = Vec::new();
         for package in packages {
-            match (files_of(store, package)?.as_slice(), package.version()) {
-                ([], _) if is_compared(store, package)? => self.packages.push(package.clone()),
-                ([], Some(_)) if is_known(store, &package.without_version())? => other_versions.push(package.clone()),
-                ([], _) => {}
-                ([file], Some(_)) if self.files.contains(file) => {}
-                _ if self.packages.iter().any(|known| known != package && known.folded() == *package) => {}
-                ([file], Some(_)) => self.files.push(file.clone()),
-                _ => self.packages.push(package.clone()),
+            if !is_known(store, package)? {
+                other_versions.extend(is_known(store, &package.without_version())?.then(|| package.clone()));
+            } else if !self.packages.iter().any(|known| known == package || known.folded() == *package) {
+                self.packages.push(package.clone());
             }
         }
         if self.is_empty() {
@@ -158,7 +155,7 @@ impl Search {
         Ok(())
     }
 
-    pub(super) fn render(&self) -> Html {
+    pub(super) fn render(&self, owner: &Owner) -> Html {
         html! {
             section class="lead" {
                 h1 { (self.heading()) }
@@ -170,7 +167,7 @@ impl Search {
             } @else if self.is_advisory && self.is_empty() {
                 p class="quiet" { "To find what was built with these, use " code { "quorate incident affected --advisory " (words::plain(&self.text, 64)) } "." }
             } @else if self.is_empty() {
-                (self.nearest())
+                (self.nearest(owner))
             } @else {
                 @if !self.packages.is_empty() { (packages(&self.packages)) }
                 @if !self.files.is_empty() { (self.table.table()) }
@@ -188,7 +185,7 @@ impl Search {
         }
     }
 
-    fn nearest(&self) -> Html {
+    fn nearest(&self, owner: &Owner) -> Html {
         html! {
             @if self.similar.is_empty() {
                 p { "A package or file appears here after a node has compared or rebuilt it." }
@@ -196,6 +193,7 @@ impl Search {
                 h2 { "Similar names" }
                 (packages(&self.similar))
             }
+            (maintainers::how_to_watch(self.text.parse().ok().as_ref(), owner))
             p class="quiet" { "To find what was built with a tool, a file or a commit, use " code { "quorate incident affected" } "." }
         }
     }
@@ -221,7 +219,7 @@ fn similar(store: &Store, typed: &[Purl]) -> Result<Vec<Purl>, StoreError> {
         let known = store.known_package(package, &Budget::of(NAMES_MAX / typed.len()))?;
         let nearest = known.nearest.iter().filter_map(|name| name.parse().ok());
         for package in known.found.then(|| package.without_version()).into_iter().chain(nearest) {
-            if !similar.contains(&package) && !files_of(store, &package)?.is_empty() {
+            if !similar.contains(&package) && is_known(store, &package)? {
                 similar.push(package);
             }
         }

@@ -43,6 +43,12 @@ pub(super) fn number(value: u64) -> String {
     groups.join("\u{202f}")
 }
 
+/// Writes a share. It is rounded down, so that 100% means all.
+pub(super) fn percent(part: u64, whole: u64) -> String {
+    let permille = part * 1000 / whole.max(1);
+    format!("{}.{}%", permille / 10, permille % 10)
+}
+
 /// Writes a size with its unit.
 pub(super) fn bytes(value: u64) -> String {
     match value {

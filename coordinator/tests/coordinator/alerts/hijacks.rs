@@ -57,7 +57,7 @@ async fn alerts_and_the_page_begin_with_what_is_new_and_a_late_commit_clears_the
     for (path, _) in lists {
         assert!(!text(&running, path).await.contains("wordy"), "{path}");
     }
-    for path in ["/", "/package/pkg:pypi/wordy", "/package/pkg:pypi/wordy@1.0.1", &address] {
+    for path in ["/verdicts", "/package/pkg:pypi/wordy", "/package/pkg:pypi/wordy@1.0.1", &address] {
         let page = text(&running, path).await.to_lowercase();
         assert!(page.contains("source: git") && !page.contains("start.pth"), "{path}");
     }

@@ -13,21 +13,21 @@ use crate::fixture::{Network, artifact, backdoored, differences, identical};
 use crate::harness::{PATIENCE, Place, Running};
 
 /// Five operators, of which three are a quorum, and their coordinator.
-struct Scene {
-    running: Running,
-    network: Network,
-    _place: Place,
+pub(super) struct Scene {
+    pub(super) running: Running,
+    pub(super) network: Network,
+    pub(super) place: Place,
 }
 
 impl Scene {
-    async fn start() -> Self {
+    pub(super) async fn start() -> Self {
         let network = Network::new(5);
         let place = Place::new(&network.policy(3));
-        Self { running: place.start().await, network, _place: place }
+        Self { running: place.start().await, network, place }
     }
 
     /// Submits the same result for the first `operators` operators, and waits until all results are counted.
-    async fn say(&mut self, operators: usize, about: &ArtifactId, outcome: &Outcome, found: Option<&Account>) {
+    pub(super) async fn say(&mut self, operators: usize, about: &ArtifactId, outcome: &Outcome, found: Option<&Account>) {
         let nodes = self.network.nodes.iter_mut().take(operators);
         let items: Vec<_> =
             nodes.map(|node| node.sign_with(about, outcome.clone(), |result| result.account = found.cloned().map(Into::into))).collect();
@@ -44,7 +44,7 @@ impl Scene {
     }
 
     /// Returns the content of a page, without its frame and stylesheet.
-    async fn page(&self, path: &str) -> String {
+    pub(super) async fn page(&self, path: &str) -> String {
         let (status, body) = self.running.get(path).await;
         assert_eq!(status, 200, "{path}");
         String::from_utf8(body).unwrap().split_once("<main").unwrap().1.to_owned()
@@ -56,7 +56,7 @@ fn path(file: &ArtifactId) -> String {
 }
 
 /// Returns the decisions in the badges of a page, in their order.
-fn decisions(page: &str) -> Vec<&str> {
+pub(super) fn decisions(page: &str) -> Vec<&str> {
     page.split("badge decision d-").skip(1).map(|rest| &rest[..4]).collect()
 }
 
@@ -74,17 +74,18 @@ async fn pages_lead_with_the_decision_and_a_held_release_is_never_green() {
         let package = &file.slot.package;
         for path in [path(file), format!("/package/{package}"), format!("/package/{}", package.without_version())] {
             let page = scene.page(&path).await;
-            assert!(decisions(&page).iter().all(|shown| *shown == decision), "{path}: {page}");
-            assert!(page.find("badge decision").unwrap() < page.find("class=\"state\"").unwrap(), "{path}: {page}");
+            assert!(
+                decisions(&page).first() == Some(&decision) && decisions(&page).iter().all(|shown| *shown == decision),
+                "{path}: {page}"
+            );
+            assert!(page.find("class=\"state\"").is_none_or(|state| page.find("badge decision").unwrap() < state), "{path}: {page}");
             let is_green = ["d-pass", "v-agree", "✓"].iter().any(|part| page.contains(part));
             assert_eq!(is_green, decision == "pass", "{path}: {page}");
         }
     }
-    let home = scene.page("/").await;
-    for (tile, count) in [("Fail", 1), ("Hold", 2), ("Pass", 1)] {
-        assert!(home.contains(&format!("{tile}</span><span class=\"n\">{count}<")), "{tile}: {home}");
-    }
-    assert!(home.contains("5 of 5 found a mismatch") && !home.contains("/5 agree"), "{home}");
+    let list = scene.page("/verdicts").await;
+    assert!(list.contains("5 of 5 found a mismatch") && !list.contains("/5 agree"), "{list}");
+    assert_eq!(decisions(&scene.page("/").await), ["fail", "hold"]);
     assert_eq!(decisions(&scene.page("/?decision=hold").await), ["hold", "hold"]);
     assert_eq!(decisions(&scene.page("/?decision=pass").await), ["pass"]);
     assert_eq!(decisions(&scene.page("/operator/alpha").await), ["hold", "hold", "fail", "pass"]);

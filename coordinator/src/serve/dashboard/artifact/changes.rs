@@ -5,7 +5,7 @@ use quorate_proto::account::{Account, Change, Report};
 
 use crate::serve::dashboard::{diff, git_links, words};
 
-pub(super) fn render(account: &Account, report: Option<&Report>) -> Html {
+pub(in crate::serve::dashboard) fn render(account: &Account, report: Option<&Report>) -> Html {
     // Several fields of one manifest share its diff.
     let mut members: Vec<Vec<&Change>> = Vec::new();
     for change in &account.changes {

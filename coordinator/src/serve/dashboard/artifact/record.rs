@@ -9,7 +9,7 @@ use crate::serve::dashboard::words;
 /// Longest clause or line about a person. Each has two texts of a track record, and words of our own.
 const LINE_CHARS_MAX: usize = 500;
 
-pub(super) fn render(record: &TrackRecord, package: &Purl) -> Html {
+pub(in crate::serve::dashboard) fn render(record: &TrackRecord, package: &Purl) -> Html {
     let since = record.since.as_deref().map(|version| words::plain(version, 60));
     html! {
         @if !record.departures.is_empty() || !record.people.is_empty() {

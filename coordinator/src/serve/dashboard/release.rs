@@ -1,0 +1,165 @@
+//! Renders one release: its decision with the reason, who has checked it, and the change to review.
+
+use std::collections::BTreeSet;
+
+use maud::{Html, html};
+use quorate_proto::account::{Account, Report};
+use quorate_proto::result::RebuildResult;
+use quorate_proto::source_comparison::VerifiedComparison;
+use quorate_report::advice::{Decision, diff_command};
+use quorate_tally::comparisons::ComparisonAnswer;
+use quorate_tally::file_comparisons::FileComparisons;
+use quorate_tally::passage::Basis;
+
+use super::artifact::{changes, record};
+use super::artifact_data::ArtifactData;
+use super::layout::{artifact_path, decision_badge, package_path};
+use super::listed::shared_sources;
+use super::{comparisons, words};
+use crate::store::{Store, StoreError};
+use crate::verdicts::release::Release;
+
+/// The operators that a row names. It counts the others.
+const NAMES_SHOWN: usize = 5;
+
+/// Returns the reason for the decision in one sentence. It repeats no claim that fewer operators than a quorum have made.
+pub(super) fn reason(release: &Release) -> String {
+    let (answer, compared) = (&release.answer, release.worst_compared().map(|file| &file.verdict));
+    let file = answer.file.as_ref().map_or_default(|file| words::plain(&words::file(&file.slot), 120));
+    let finding = match (answer.basis, release.worst_rebuilt(), compared) {
+        _ if release.decision() != Decision::from(answer.passage.permission) => "A file of this release has no verdict yet".to_owned(),
+        (Basis::Advisory, ..) => "An advisory says that this release is compromised".to_owned(),
+        (Basis::Replaced, ..) => format!("Operators have downloaded different files under the name {file}"),
+        (Basis::FlaggedByComparisons, ..) if release.decision() == Decision::Fail => {
+            format!("A quorum has compared {file} with its source, and found code that the source lacks")
+        }
+        (Basis::FlaggedByComparisons, _, Some(verdict)) => {
+            format!("{file} was compared with its source, and flagged by {} of {}", verdict.objections().count(), verdict.votes.len())
+        }
+        (Basis::Compared, _, Some(verdict)) if verdict.state == Some(ComparisonAnswer::Checked) => {
+            format!("A quorum has found all code of {file} in its commit, without a rebuild")
+        }
+        (Basis::Compared, ..) => format!("{file} has code that only a rebuild could confirm, and no quorum has rebuilt it"),
+        (Basis::NoQuorum, ..) | (_, None, _) => format!("Too few operators have checked {file} yet"),
+        (_, Some(rebuilt), _) => words::headline(&rebuilt.view.verdict),
+    };
+    format!("{}.", answer.passage.explain(&finding))
+}
+
+/// Returns the page with the evidence for the decision.
+pub(super) fn evidence_path(release: &Release) -> String {
+    let is_compared = matches!(release.answer.basis, Basis::Compared | Basis::FlaggedByComparisons);
+    release.worst_rebuilt().filter(|_| !is_compared).map_or_else(|| package_path(&release.package), |file| artifact_path(file.artifact()))
+}
+
+/// Renders the reason, with the origin of a file from another registry and the severity of a mismatch.
+pub(super) fn explanation(release: &Release) -> Html {
+    html! {
+        (words::plain(&reason(release), 600))
+        @if let Some(origin) = release.answer.file.as_ref().and_then(|file| words::origin(&file.slot.package)) { " The file is from " (origin) "." }
+        @if let Some(alarm) = release.worst_rebuilt().and_then(|file| file.view.verdict.alarm()) { " Severity: " span class="alarm" { (alarm) } "." }
+    }
+}
+
+/// Renders the decision as the first thing on a page. `title` says which release it is about.
+pub(super) fn banner(release: &Release, title: &str) -> Html {
+    let decision = release.decision();
+    html! {
+        section class={ "banner d-" (decision.name()) } aria-label="Decision" {
+            div class="big" { (decision_badge(decision)) strong class="break" { (title) } }
+            p class="meaning break" { (explanation(release)) }
+            @if decision == Decision::Fail { p { "Do not install it." } }
+            @if let Some(file) = release.worst_rebuilt().filter(|_| decision != Decision::Pass) {
+                p { a href=(artifact_path(file.artifact())) { "See the evidence and what to do →" } }
+            }
+        }
+    }
+}
+
+/// Renders who has rebuilt and who has compared the release, and with which recipe.
+pub(super) fn checks(release: &Release) -> Html {
+    let built = |result: &&RebuildResult| result.outcome.rebuilt().is_some();
+    let (mut rebuilders, mut recipes, mut without_file) = (BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
+    for file in &release.rebuilt {
+        for vote in &file.view.verdict.votes {
+            for result in file.results.iter().filter(|result| vote.results.contains(&result.digest())).map(|result| result.result()) {
+                if built(&result) { &mut rebuilders } else { &mut without_file }.insert(vote.name.as_str());
+                recipes.extend(built(&result).then(|| recipe_of(result)));
+            }
+        }
+    }
+    without_file.retain(|name| !rebuilders.contains(name));
+    let comparers = release.compared.iter().flat_map(|file| &file.verdict.votes).map(|vote| vote.name.as_str()).collect();
+    let shown = release.worst_rebuilt().or(release.rebuilt.first());
+    html! {
+        (names("Rebuilt by", &rebuilders))
+        @if let Some(file) = shown.filter(|_| !rebuilders.is_empty()) {
+            span class="detail" {
+                "with " a href={ (artifact_path(file.artifact())) "#recipes" } { (recipes.into_iter().collect::<Vec<_>>().join(" and ")) }
+                @if let Some(sources) = shared_sources(&file.view.verdict, &file.results) { "; source: " (sources) }
+            }
+        }
+        (names("Examined without a rebuild by", &without_file))
+        (names("Compared by", &comparers))
+    }
+}
+
+fn recipe_of(result: &RebuildResult) -> &'static str {
+    let has = |name: &str| result.assists.iter().any(|assist| assist.name == name);
+    if has("committed-recipe") {
+        "the repository's recipe"
+    } else if has("definition") {
+        "an operator's definition"
+    } else {
+        "an inferred recipe"
+    }
+}
+
+fn names(work: &str, names: &BTreeSet<&str>) -> Html {
+    let shown: Vec<_> = names.iter().take(NAMES_SHOWN).map(|name| words::plain(name, 64)).collect();
+    html! {
+        @if !names.is_empty() {
+            span class="break" { (work) " " (shown.join(", ")) @if names.len() > shown.len() { " and " (names.len() - shown.len()) " more" } }
+        }
+    }
+}
+
+/// Renders the change that holds or fails the release, if a quorum has found one.
+pub(super) fn change_to_review(store: &Store, release: &Release) -> Result<Html, StoreError> {
+    let Some(file) = release.answer.file.as_ref().filter(|_| release.decision() != Decision::Pass) else { return Ok(html! {}) };
+    let is_compared = matches!(release.answer.basis, Basis::Compared | Basis::FlaggedByComparisons);
+    let rebuilt = release.worst_rebuilt().map(|file| &file.view.verdict);
+    let change = match (rebuilt.filter(|verdict| !is_compared && verdict.quorum_headline().is_some()), release.worst_compared()) {
+        (Some(verdict), _) => ArtifactData::load(store, file.clone())?.news(verdict),
+        (None, Some(compared)) => compared_change(store, compared),
+        (None, None) => html! {},
+    };
+    Ok(html! {
+        (change)
+        @if let Some(command) = diff_command(&file.slot, None, !file.slot.package.has_one_file() && !file.slot.package.is_action()) {
+            p { "To read everything that has changed since the previous release, run:" }
+            pre tabindex="0" { code { (words::plain(&command, 600)) } }
+        }
+    })
+}
+
+/// Renders the findings that the most operators of the quorum share.
+fn compared_change(store: &Store, file: &FileComparisons) -> Html {
+    let agreeing = file.comparisons.iter().filter(|one| Some(ComparisonAnswer::of(one.findings())) == file.verdict.state);
+    let agreeing: Vec<&VerifiedComparison> = agreeing.collect();
+    let support = |account: &Account| {
+        let same = agreeing.iter().filter(|other| other.findings().account == *account);
+        same.map(|other| other.operator()).collect::<BTreeSet<_>>().len()
+    };
+    let Some(findings) = agreeing.iter().map(|one| one.findings()).max_by_key(|findings| support(&findings.account)) else {
+        return html! {};
+    };
+    let account = &findings.account;
+    // The digest comes from a node, so the file may be missing or not a report.
+    let report: Option<Report> = account.report.and_then(|digest| serde_json::from_slice(&store.blob(&digest).ok()??).ok());
+    html! {
+        @if let Some(history) = &account.track_record { (record::render(history, &file.verdict.artifact.slot.package)) }
+        (changes::render(account, report.as_ref()))
+        p class="break" { (comparisons::paths("unexplained", &findings.files.unexplained)) (comparisons::paths("not checked", &findings.files.unchecked)) }
+    }
+}

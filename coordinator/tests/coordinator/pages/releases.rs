@@ -1,0 +1,144 @@
+//! A release has one decision on every page, whether it was compared or rebuilt, and the front page says what the network is worth.
+
+use quorate_proto::ArtifactId;
+use quorate_proto::source_comparison::CodeStatus;
+use quorate_proto::track_record::{Departure, DepartureKind, Weight};
+use quorate_tests::accounts::departing;
+use quorate_tests::compared::findings;
+
+use super::decisions::{Scene, decisions};
+use crate::comparisons::{accept, checked, signed};
+use crate::fixture::{artifact, backdoored, identical};
+use crate::reports::{post, report};
+use crate::shared::{command, text, until};
+
+impl Scene {
+    /// Lets the first operators compare a file that was uploaded ten minutes ago.
+    async fn compare(&self, operators: usize, file: &ArtifactId, status: CodeStatus) {
+        let items: Vec<_> = self.network.nodes.iter().take(operators).map(|node| signed(node, file, findings(status), 5)).collect();
+        accept(&self.running, &items).await;
+    }
+
+    async fn shows(&self, path: &str, words: &str) {
+        until(words, async || self.page(path).await.contains(words)).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_package_the_release_and_the_badge_give_the_decision_of_a_scan() {
+    let mut scene = Scene::start().await;
+    let file = |name| artifact(name, "1.0", name);
+    for (name, operators, status) in [
+        ("checked", 3, CodeStatus::Checked),
+        ("sampled", 3, CodeStatus::Checked),
+        ("few", 2, CodeStatus::Checked),
+        ("generated", 3, CodeStatus::Unchecked),
+        ("verified", 3, CodeStatus::Unchecked),
+        ("hidden", 3, CodeStatus::Checked),
+        ("called", 3, CodeStatus::Checked),
+        ("hijacked", 3, CodeStatus::Unexplained),
+        ("doubted", 1, CodeStatus::Unexplained),
+        ("cleared", 3, CodeStatus::Unexplained),
+    ] {
+        scene.compare(operators, &file(name), status).await;
+    }
+    for (name, operators) in [("sampled", 1), ("verified", 3), ("cleared", 3), ("framed", 3)] {
+        scene.say(operators, &file(name), &identical(&file(name)), None).await;
+    }
+    for (name, operators) in [("hidden", 3), ("called", 1)] {
+        scene.say(operators, &file(name), &backdoored(&file(name), None), None).await;
+    }
+    // One operator flags other bytes under the name of a verified file.
+    scene.compare(1, &artifact("framed", "1.0", "invented"), CodeStatus::Unexplained).await;
+    let mut risky = findings(CodeStatus::Checked);
+    risky.account = departing(risky.account, vec![Departure::new(Weight::Notable, DepartureKind::InstallScript).about("setup.py")]);
+    let items: Vec<_> = scene.network.nodes.iter().map(|node| signed(node, &file("risky"), risky.clone(), 5)).collect();
+    accept(&scene.running, &items).await;
+
+    for (name, decision, words) in [
+        ("checked", "pass", "Compared by alpha, bravo, charlie"),
+        ("sampled", "pass", "Rebuilt by alpha<"),
+        ("few", "hold", "Too few operators"),
+        ("generated", "hold", "not checked: <code>sample/main.py"),
+        ("verified", "pass", "an inferred recipe"),
+        ("hidden", "fail", "Push the tag."),
+        ("called", "hold", "See the evidence"),
+        ("hijacked", "fail", "unexplained: <code>sample/main.py"),
+        ("doubted", "hold", "flagged by 1 of 1"),
+        ("cleared", "pass", "Rebuilt by alpha, bravo, charlie"),
+        ("framed", "pass", "Rebuilt by alpha, bravo, charlie"),
+        ("risky", "hold", "install script: setup.py"),
+    ] {
+        for path in [format!("/package/pkg:pypi/{name}"), format!("/package/pkg:pypi/{name}@1.0")] {
+            let page = scene.page(&path).await;
+            assert!(decisions(&page) == [decision; 2] && page.contains(words), "{path} is not {decision} with `{words}`: {page}");
+        }
+        assert!(text(&scene.running, &format!("/badge/pkg:pypi/{name}")).await.contains(&format!(">1.0 {decision}<")), "{name}");
+    }
+    assert!(scene.page(&format!("/artifact/{}", file("sampled").digest)).await.contains("the whole release</a> gives <strong>Pass"));
+    assert!(text(&scene.running, "/badge/pkg:pypi/unknown").await.contains(">not checked<"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_package_begins_with_its_newest_release_although_only_an_older_one_was_rebuilt() {
+    let mut scene = Scene::start().await;
+    let [old, new] = ["1.9", "1.10"].map(|version| artifact("shop", version, version));
+    scene.say(3, &old, &identical(&old), None).await;
+    scene.compare(3, &new, CodeStatus::Unexplained).await;
+    let page = scene.page("/package/pkg:pypi/shop").await;
+    assert!(page.contains("Newest release: 1.10") && decisions(&page) == ["fail", "fail", "pass"], "{page}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_front_page_counts_the_watch_list_and_the_operators_that_work() {
+    let mut scene = Scene::start().await;
+    let names = ["verified", "checked", "generated", "hijacked", "unknown"];
+    command(&scene.place, &format!("watch add pkg:pypi/{}", names.join(" pkg:pypi/"))).unwrap();
+    let [verified, only_checked, generated, hijacked, _] = names.map(|name| artifact(name, "1.0", name));
+    scene.say(3, &verified, &identical(&verified), None).await;
+    accept(&scene.running, &scene.network.nodes.iter().map(|node| checked(node, &only_checked, 40)).collect::<Vec<_>>()).await;
+    scene.compare(3, &generated, CodeStatus::Unchecked).await;
+    scene.compare(3, &hijacked, CodeStatus::Unexplained).await;
+    for (node, stopped) in scene.network.nodes.iter().zip([None, Some("its <disk> is full")]) {
+        assert_eq!(post(&scene.running, "reports", report(node, |report| report.state.stopped = stopped.map(str::to_owned))).await.0, 200);
+    }
+
+    scene.shows("/", "<strong>1</strong> fail").await;
+    let page = scene.page("/").await;
+    for words in [
+        "20.0%",
+        "verified 1 of 5 entries",
+        "<strong>1</strong> pass without a full rebuild",
+        "<strong>1</strong> are held",
+        "<strong>1</strong> have no result yet",
+        "<strong>5 s</strong> until compared",
+        // The last three send no reports, but have signed something.
+        "4 of 5 operators",
+        "<rect class=\"compared\"",
+    ] {
+        assert!(page.contains(words), "no `{words}` in {page}");
+    }
+    assert!(decisions(&page) == ["fail"] && page.contains("href=\"/package/pkg:pypi/hijacked@1.0\""), "{page}");
+    let page = scene.page("/operators").await;
+    let row = |name: &str| page.split("<tr>").find(|row| row.contains(&format!(">{name}<"))).unwrap();
+    assert!(row("alpha").contains(">working<") && row("alpha").contains("\"Compared\" class=\"num\">3<"), "{page}");
+    assert!(row("bravo").contains("its &lt;disk&gt; is full") && row("echo").contains("\"Compared\" class=\"num\">1<"), "{page}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn visitors_learn_how_to_join_and_how_to_get_a_package_watched() {
+    let scene = Scene::start().await;
+    let page = scene.page("/join").await;
+    assert!(["3 of 5 operators", "no contact", "takes no volunteers"].iter().all(|words| page.contains(words)), "{page}");
+    command(&scene.place, "contact owner@quorate.example").unwrap();
+    command(&scene.place, "volunteer allow").unwrap();
+    let (page, contact) = (scene.page("/join").await, "href=\"mailto:owner@quorate.example\"");
+    assert!(page.contains(contact) && page.contains(&format!("setup --volunteer {} --name", scene.running.http)), "{page}");
+
+    let (status, page) = scene.running.get("/package/pkg:npm/left-pad@1.3.0").await;
+    let page = String::from_utf8(page).unwrap();
+    assert!(status == 404 && page.contains("watch add 'pkg:npm/left-pad'") && page.contains(contact), "{page}");
+    assert!(scene.page("/search?q=left-pad").await.contains("quorate-coordinator watch add"));
+    command(&scene.place, "contact <b>javascript:alert(1)</b>").unwrap();
+    assert!(scene.page("/join").await.contains("<span class=\"break\">&lt;b&gt;javascript:alert(1)&lt;/b&gt;</span>"));
+}
