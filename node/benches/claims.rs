@@ -1,5 +1,5 @@
 //! Measures a queue in PostgreSQL with a million jobs waiting: how many a second are claimed, completed with a finding of 90 KB, and
-//! removed. The goal is 500.
+//! removed. `tests/components.md` derives the goal of 7.
 //!
 //! Run `cargo bench -p quorate-node --bench claims`; a number after `--` replaces the million. It starts a PostgreSQL of its own.
 
@@ -36,7 +36,7 @@ fn main() -> anyhow::Result<()> {
             count += 1;
         }
         let (rate, kilobytes) = (f64::from(count) / began.elapsed().as_secs_f64(), serde_json::to_vec(&finding)?.len() / 1000);
-        println!("{waiting} waiting, findings of {kilobytes} KB: {rate:.0} claims and completions a second (goal 500)");
+        println!("{waiting} waiting, findings of {kilobytes} KB: {rate:.0} claims and completions a second (goal 7)");
     }
     let began = Instant::now();
     jobs.counts()?;

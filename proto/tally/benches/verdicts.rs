@@ -13,8 +13,8 @@ use quorate_proto::{ArtifactId, Timestamp};
 use quorate_tally::{Circumstances, Policy, tally_as_of};
 use quorate_tests::{Member, SIGNED_AT, artifact, different, equivalent, identical, policy};
 
-/// The goal, in verdicts per second and core.
-const GOAL: f64 = 50_000.0;
+/// The goal, in verdicts per second and core. `tests/components.md` derives it.
+const GOAL: f64 = 20.0;
 
 /// How many artifacts are tallied in turn, so that no verdict is computed twice in a row.
 const ARTIFACTS: usize = 64;

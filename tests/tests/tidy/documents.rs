@@ -71,13 +71,13 @@ fn commit_ids(text: &str) -> Vec<&str> {
 
 #[test]
 fn documents_name_commits_only_in_the_table_of_earlier_formats() {
-    let formats = root().join("docs/spec/README.md");
+    let formats = root().join("tests/earlier-formats.md");
     let page = fs::read_to_string(&formats).unwrap();
     let table: Vec<_> = page.lines().skip_while(|line| !line.starts_with("| written up to")).take_while(|line| !line.is_empty()).collect();
     assert!(table.iter().any(|row| !commit_ids(row).is_empty()), "no commit id was found in the table of earlier formats");
     for path in tracked(".md") {
         let text = fs::read_to_string(&path).unwrap();
         let ids: Vec<_> = text.lines().filter(|line| path != formats || !table.contains(line)).flat_map(commit_ids).collect();
-        assert!(ids.is_empty(), "{} names the commits {ids:?}: link to docs/spec/README.md#earlier-formats instead", path.display());
+        assert!(ids.is_empty(), "{} names the commits {ids:?}: link to tests/earlier-formats.md instead", path.display());
     }
 }
