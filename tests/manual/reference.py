@@ -41,7 +41,9 @@ def main() -> None:
         sys.exit(f"error: {error}")
     if not arguments.check:
         for name, text in texts.items():
-            (ROOT / name).write_text(text, encoding="utf-8")
+            # Tests include these pages, so writing an unchanged one would compile them again.
+            if not (ROOT / name).exists() or (ROOT / name).read_text(encoding="utf-8") != text:
+                (ROOT / name).write_text(text, encoding="utf-8")
     elif diff := "".join(difference(name, text) for name, text in texts.items()):
         sys.exit(f"{diff}\nerror: the generated pages are not current: run `python3 tests/manual/reference.py {shlex.quote(str(bin_dir))}`")
 

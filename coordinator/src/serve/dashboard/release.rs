@@ -78,13 +78,16 @@ pub(super) fn banner(release: &Release, title: &str) -> Html {
 
 /// Renders who has rebuilt and who has compared the release, and with which recipe.
 pub(super) fn checks(release: &Release) -> Html {
-    let built = |result: &&RebuildResult| result.outcome.rebuilt().is_some();
     let (mut rebuilders, mut recipes, mut without_file) = (BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
     for file in &release.rebuilt {
         for vote in &file.view.verdict.votes {
             for result in file.results.iter().filter(|result| vote.results.contains(&result.digest())).map(|result| result.result()) {
-                if built(&result) { &mut rebuilders } else { &mut without_file }.insert(vote.name.as_str());
-                recipes.extend(built(&result).then(|| recipe_of(result)));
+                if result.outcome.rebuilt().is_some() {
+                    rebuilders.insert(vote.name.as_str());
+                    recipes.insert(recipe_of(result));
+                } else {
+                    without_file.insert(vote.name.as_str());
+                }
             }
         }
     }

@@ -3,7 +3,6 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use quorate_proto::account::Effect;
 use quorate_proto::source_comparison::{CodeStatus, ComparedFiles, ComparisonFindings, ComparisonSigner, VerifiedComparison};
 use quorate_proto::{ArtifactId, Digest};
 use quorate_schedule::BuildNeed;
@@ -44,14 +43,23 @@ struct Unsigned {
 
 /// Returns how much a rebuild could add to a comparison.
 pub(super) fn need_after(delivery: &Delivery) -> BuildNeed {
-    let has_changes = |findings: &ComparisonFindings| findings.account.changes.iter().any(|change| change.effect != Effect::Data);
     match (&delivery.outcome, delivery.compared()) {
         (Err(_), _) => BuildNeed::Unknown,
         (Ok(finding), _) if is_suspicious(finding) => BuildNeed::Flagged,
-        (Ok(_), Some((_, findings))) if findings.is_flagged() => BuildNeed::Flagged,
-        (Ok(_), Some((_, findings))) if findings.is_checked() || !has_changes(&findings) => BuildNeed::Optional,
+        (Ok(_), Some((_, findings))) => need_of(&findings),
         // Without findings, as for a Debian package, all of the code is unchecked.
-        (Ok(_), _) => BuildNeed::UncheckedChanges,
+        (Ok(_), None) => BuildNeed::UncheckedChanges,
+    }
+}
+
+/// Even a change that nothing loads counts if it leaves the file unchecked, because only a rebuild ends its cooldown.
+fn need_of(findings: &ComparisonFindings) -> BuildNeed {
+    if findings.is_flagged() {
+        BuildNeed::Flagged
+    } else if findings.is_checked() || findings.account.changes.is_empty() {
+        BuildNeed::Optional
+    } else {
+        BuildNeed::UncheckedChanges
     }
 }
 
@@ -143,5 +151,27 @@ impl Work {
         self.mesh.publish_comparison(&item);
         self.comparing.signed.notify_one();
         Ok(true)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate_proto::account::{Conclusion, Effect};
+    use quorate_proto::source_comparison::CodeStatus;
+    use quorate_tests::accounts::account;
+    use quorate_tests::compared::findings;
+
+    use super::*;
+
+    #[test]
+    fn a_new_unchecked_file_needs_a_rebuild_even_if_nothing_loads_it() {
+        let need = |status, changes: &[_]| {
+            let mut findings = findings(status);
+            findings.account = account(Conclusion::NoObjection, changes);
+            need_of(&findings)
+        };
+        let stray = [(Effect::Data, "shop/table_gen.py")];
+        assert_eq!(need(CodeStatus::Unchecked, &stray), BuildNeed::UncheckedChanges);
+        assert_eq!([need(CodeStatus::Checked, &stray), need(CodeStatus::Unchecked, &[])], [BuildNeed::Optional; 2]);
     }
 }
