@@ -67,9 +67,9 @@ pub(crate) struct Args {
     /// A package to rebuild whenever it is released, such as `pkg:pypi/click`; can be repeated
     #[arg(long, value_name = "PURL", value_parser = quorate_lockfile::selector::parse_selector)]
     watch: Vec<Purl>,
-    /// Registries that the network may ask this node to watch in full [default: none, or pypi,npm,cargo,golang for a volunteer]
+    /// Registries that the network may ask this node to watch in full [default: none]
     ///
-    /// Give `all`, or a list such as `pypi,npm`.
+    /// Give `all`, or a list such as `pypi,npm`. With --volunteer, the node allows `pypi,npm,cargo,golang` unless you choose.
     #[arg(long, value_name = "TYPES")]
     allow_registries: Option<Allowed>,
     /// URL of npm's change feed, the database with `_changes` [default: the network's]
