@@ -76,7 +76,8 @@ async fn a_running_coordinator_repairs_its_index_and_says_so_until_it_is_whole()
     let mut network = Network::new(1);
     let place = Place::new(&network.policy(1));
     let mut running = place.start().await;
-    let about: Vec<_> = (0..40).map(|n| artifact("package", &format!("1.{n}"), "")).collect();
+    // The index needs more blocks than the coordinator's background tasks read into the cache.
+    let about: Vec<_> = (0..400).map(|n| artifact("package", &format!("1.{n}"), "")).collect();
     let items: Vec<_> = about.iter().map(|about| network.nodes[0].sign(about, identical(about))).collect();
     running.submit(&items).await.unwrap();
     for about in &about {
@@ -87,9 +88,9 @@ async fn a_running_coordinator_repairs_its_index_and_says_so_until_it_is_whole()
     fs::remove_dir_all(place.data().join("index")).unwrap();
     let mut running = place.start().await;
     running.quiet().await;
-    let question = "/api/v1/affected?tool=flit-core&limit=100";
+    let question = "/api/v1/affected?tool=flit-core&limit=1000";
     let (_, whole) = running.json(question).await;
-    assert_eq!(whole["affected"].as_array().unwrap().len(), 40);
+    assert_eq!(whole["affected"].as_array().unwrap().len(), 400);
 
     // After a start the blocks of the answer are in no cache.
     running.stop();

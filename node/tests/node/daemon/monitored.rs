@@ -270,7 +270,7 @@ fn jobs_are_listed_in_the_order_in_which_they_will_run() {
 }
 
 #[test]
-fn a_node_that_cannot_keep_up_says_so_and_pauses_its_watch_until_there_is_room() {
+fn a_node_that_cannot_keep_up_says_so_and_still_reads_new_releases() {
     let node = Node::new(&[]);
     let feeds = crate::watch::feeds::Feeds::start();
     let watch =
@@ -279,19 +279,15 @@ fn a_node_that_cannot_keep_up_says_so_and_pauses_its_watch_until_there_is_room()
     append(&node.path("node.toml"), &format!("{idle}{watch}"));
     let child = node.start_ready();
     let queue = Queue::open(&node.path("data")).unwrap();
-    let enqueue = |number: u32, lane| queue.enqueue(&Job::of(format!("pkg:cargo/old@1.0.{number}").parse().unwrap()), lane).unwrap();
-    for number in 0..20_000 {
-        enqueue(number, Lane::Feed);
+    for number in 0..50_000 {
+        queue.enqueue(&Job::of(format!("pkg:cargo/old@1.0.{number}").parse().unwrap()), Lane::Feed).unwrap();
     }
     let uncompared = || node.figure("quorate_node_feed_jobs{list=\"uncompared\"}");
-    until("a full list", || uncompared() == Some(20_000));
-    assert!(node.get("/readyz", "*/*").1.contains("behind its registries: 20000 releases"));
+    until("a long list", || uncompared() == Some(50_000));
+    assert!(node.get("/readyz", "*/*").1.contains("behind its registries: 50000 releases"));
     assert_eq!((node.get("/healthz", "*/*").0, node.figure("quorate_node_problem{part=\"backlog\"}")), (200, Some(1)));
 
     feeds.announce("pkg:cargo/demo@1.0.0", "");
-    std::thread::sleep(std::time::Duration::from_secs(5));
-    assert_eq!(uncompared(), Some(20_000));
-    enqueue(0, Lane::Asked);
-    until("the new release", || node.figure("quorate_node_jobs{state=\"ready\"}") == Some(20_001));
+    until("the new release", || uncompared() == Some(50_001));
     assert_eq!(terminate(child), 0);
 }
