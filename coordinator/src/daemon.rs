@@ -40,6 +40,7 @@ use crate::peers::others::Others;
 use crate::peers::witnesses::{Cosigning, Witnesses};
 use crate::serve::router;
 use crate::serve::site::{App, Limits, Site};
+use crate::serve::survey::Surveyor;
 pub use crate::store::PolicyText;
 use crate::store::files::{Paths, Publication, write_new};
 use crate::store::shared::Shared;
@@ -47,7 +48,6 @@ use crate::store::state::{InForce, POLICY, State};
 use crate::store::{LogKey, StoreError, Writer};
 use crate::verdicts::Tallier;
 use crate::verdicts::drill::{self, Desk};
-use crate::verdicts::survey::Surveyor;
 
 /// Time for open requests to end after the process was told to stop.
 const GRACE: Duration = Duration::from_secs(5);

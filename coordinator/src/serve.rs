@@ -27,6 +27,7 @@ mod outside;
 mod rebuilderd;
 mod reports;
 pub mod site;
+pub(crate) mod survey;
 mod tags;
 
 use std::sync::Arc;

@@ -14,7 +14,6 @@ pub mod drill;
 pub mod filter;
 pub(crate) mod release;
 pub(crate) mod row;
-pub(crate) mod survey;
 pub(crate) mod taint;
 
 use std::collections::btree_map::Entry;

@@ -33,6 +33,7 @@ mod package;
 mod proof;
 mod registries;
 mod release;
+mod review;
 mod search;
 mod typed;
 mod verdict_list;

@@ -29,8 +29,8 @@ use crate::ingest::Ingest;
 use crate::ingest::reloading::Reloaded;
 use crate::ingest::views::Views;
 use crate::members::joining::Joining;
+use crate::serve::survey::Surveyor;
 use crate::store::{Store, StoreError, VerdictView};
-use crate::verdicts::survey::Surveyor;
 
 /// The state that all request handlers share. Each policy gets a new one, so that a request sees one policy from start to end.
 pub struct Site {

@@ -158,6 +158,11 @@ impl Release {
         self.decision() == Decision::Fail || (self.answer.basis == Basis::FlaggedByComparisons && is_flagged_in_comparisons)
     }
 
+    /// Returns whether comparisons decide, in place of a verdict from rebuilds.
+    pub(crate) const fn rests_on_comparisons(&self) -> bool {
+        matches!(self.answer.basis, Basis::Compared | Basis::FlaggedByComparisons)
+    }
+
     /// Returns the verdict on the file that decides.
     pub(crate) fn worst_rebuilt(&self) -> Option<&RebuiltFile> {
         self.rebuilt.iter().find(|file| Some(file.artifact()) == self.answer.file.as_ref())

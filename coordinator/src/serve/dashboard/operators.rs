@@ -12,8 +12,8 @@ use super::layout::{columns, operator_path};
 use super::words;
 use crate::attendance::{Member, Presence};
 use crate::members::volunteers::{self, Volunteer};
+use crate::serve::survey::{DAYS, Survey};
 use crate::store::{DayCoverage, NodeSummary, Store, StoreError};
-use crate::verdicts::survey::{DAYS, Survey};
 
 /// Largest number of operators on the page. Usual policies have far fewer.
 const OPERATORS_SHOWN: usize = 150;

@@ -14,9 +14,9 @@ use super::layout::{columns, decision_badge};
 use super::verdict_list::needing_attention;
 use super::{chart, coverage, release, words};
 use crate::attendance::{Member, Presence};
+use crate::serve::survey::{ListSurvey, Survey};
 use crate::store::{Store, StoreError};
 use crate::verdicts::release::{Release, ReleaseReader};
-use crate::verdicts::survey::{ListSurvey, Survey};
 
 const FLAGGED_SHOWN: usize = 12;
 

@@ -11,7 +11,7 @@ use quorate_tally::Policy;
 use super::advised::Advised;
 use super::join::Owner;
 use super::layout::{artifact_path, columns, decision_badge, feed_path, package_path, state_name};
-use super::{badge, comparisons, inputs, maintainers, release, words};
+use super::{badge, comparisons, inputs, maintainers, release, review, words};
 use crate::store::{Store, StoreError};
 use crate::verdicts::built_with::BuiltWith;
 use crate::verdicts::release::{RebuiltFile, Release, ReleaseReader};
@@ -62,7 +62,7 @@ impl Package {
             Some(file) if asked.version().is_some() => BuiltWith::of_verdict(store, &file.view.verdict)?,
             _ => None,
         };
-        let change = timeline.first().map_or_else(|| Ok(html! {}), |first| release::change_to_review(store, first))?;
+        let change = timeline.first().map_or_else(|| Ok(html! {}), |first| review::render(store, first))?;
         Ok(Self { asked, timeline, others, is_truncated, is_unlogged, advised, change, builds })
     }
 

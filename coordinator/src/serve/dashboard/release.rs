@@ -1,22 +1,16 @@
-//! Renders one release: its decision with the reason, who has checked it, and the change to review.
+//! Renders one release: its decision with the reason, and who has checked it.
 
 use std::collections::BTreeSet;
 
 use maud::{Html, html};
-use quorate_proto::account::{Account, Report};
 use quorate_proto::result::RebuildResult;
-use quorate_proto::source_comparison::VerifiedComparison;
-use quorate_report::advice::{Decision, diff_command};
+use quorate_report::advice::Decision;
 use quorate_tally::comparisons::ComparisonAnswer;
-use quorate_tally::file_comparisons::FileComparisons;
 use quorate_tally::passage::Basis;
 
-use super::artifact::{changes, record};
-use super::artifact_data::ArtifactData;
 use super::layout::{artifact_path, decision_badge, package_path};
 use super::listed::shared_sources;
-use super::{comparisons, words};
-use crate::store::{Store, StoreError};
+use super::words;
 use crate::verdicts::release::Release;
 
 /// The operators that a row names. It counts the others.
@@ -48,8 +42,10 @@ pub(super) fn reason(release: &Release) -> String {
 
 /// Returns the page with the evidence for the decision.
 pub(super) fn evidence_path(release: &Release) -> String {
-    let is_compared = matches!(release.answer.basis, Basis::Compared | Basis::FlaggedByComparisons);
-    release.worst_rebuilt().filter(|_| !is_compared).map_or_else(|| package_path(&release.package), |file| artifact_path(file.artifact()))
+    release
+        .worst_rebuilt()
+        .filter(|_| !release.rests_on_comparisons())
+        .map_or_else(|| package_path(&release.package), |file| artifact_path(file.artifact()))
 }
 
 /// Renders the reason, with the origin of a file from another registry and the severity of a mismatch.
@@ -124,45 +120,5 @@ fn names(work: &str, names: &BTreeSet<&str>) -> Html {
         @if !names.is_empty() {
             span class="break" { (work) " " (shown.join(", ")) @if names.len() > shown.len() { " and " (names.len() - shown.len()) " more" } }
         }
-    }
-}
-
-/// Renders the change that holds or fails the release, if a quorum has found one.
-pub(super) fn change_to_review(store: &Store, release: &Release) -> Result<Html, StoreError> {
-    let Some(file) = release.answer.file.as_ref().filter(|_| release.decision() != Decision::Pass) else { return Ok(html! {}) };
-    let is_compared = matches!(release.answer.basis, Basis::Compared | Basis::FlaggedByComparisons);
-    let rebuilt = release.worst_rebuilt().map(|file| &file.view.verdict);
-    let change = match (rebuilt.filter(|verdict| !is_compared && verdict.quorum_headline().is_some()), release.worst_compared()) {
-        (Some(verdict), _) => ArtifactData::load(store, file.clone())?.news(verdict),
-        (None, Some(compared)) => compared_change(store, compared),
-        (None, None) => html! {},
-    };
-    Ok(html! {
-        (change)
-        @if let Some(command) = diff_command(&file.slot, None, !file.slot.package.has_one_file() && !file.slot.package.is_action()) {
-            p { "To read everything that has changed since the previous release, run:" }
-            pre tabindex="0" { code { (words::plain(&command, 600)) } }
-        }
-    })
-}
-
-/// Renders the findings that the most operators of the quorum share.
-fn compared_change(store: &Store, file: &FileComparisons) -> Html {
-    let agreeing = file.comparisons.iter().filter(|one| Some(ComparisonAnswer::of(one.findings())) == file.verdict.state);
-    let agreeing: Vec<&VerifiedComparison> = agreeing.collect();
-    let support = |account: &Account| {
-        let same = agreeing.iter().filter(|other| other.findings().account == *account);
-        same.map(|other| other.operator()).collect::<BTreeSet<_>>().len()
-    };
-    let Some(findings) = agreeing.iter().map(|one| one.findings()).max_by_key(|findings| support(&findings.account)) else {
-        return html! {};
-    };
-    let account = &findings.account;
-    // The digest comes from a node, so the file may be missing or not a report.
-    let report: Option<Report> = account.report.and_then(|digest| serde_json::from_slice(&store.blob(&digest).ok()??).ok());
-    html! {
-        @if let Some(history) = &account.track_record { (record::render(history, &file.verdict.artifact.slot.package)) }
-        (changes::render(account, report.as_ref()))
-        p class="break" { (comparisons::paths("unexplained", &findings.files.unexplained)) (comparisons::paths("not checked", &findings.files.unchecked)) }
     }
 }

@@ -11,10 +11,10 @@ use quorate_tally::Policy;
 use tokio::sync::watch;
 use tokio::task::{block_in_place, yield_now};
 
-use super::release::ReleaseReader;
 use crate::attendance::roll_call::RollCall;
 use crate::ingest::reloading::Reloads;
 use crate::store::{Coverage, DayCoverage, Store, StoreError};
+use crate::verdicts::release::ReleaseReader;
 
 /// The days in the chart.
 pub(crate) const DAYS: i64 = 30;
