@@ -55,7 +55,8 @@ fn releases_are_ordered_only_if_the_user_agrees_and_the_status_shows_who_has_fol
     assert!(ran.first().starts_with("1 of 2 releases with a result  a backdoor in flit-core, by incidents, until "), "{}", ran.stdout);
     let rest: Vec<_> = ran.stdout.lines().skip(1).collect();
     let click = "  reproduced      click-8.1.8-py3-none-any.whl of pkg:pypi/click@8.1.8: 2 results, 2 older than the order";
-    assert_eq!(rest, [click, "  waiting         pkg:npm/left-pad@1.3.0"]);
+    assert_eq!(rest[..3], [click, "  waiting         pkg:npm/left-pad@1.3.0", "  the nodes of 0 of 2 operators follow this request"]);
+    assert!(rest.len() == 5 && rest[3].starts_with("    not operator-0: it has sent no report"), "{rest:?}");
 }
 
 #[test]
