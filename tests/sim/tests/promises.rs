@@ -130,7 +130,7 @@ fn a_queue_with_a_single_limit_does_not_last_the_week() {
         "a_node_that_is_behind_says_so",
         "searches_stay_cheap",
         "listed_releases_have_a_quorum_within_an_hour",
-        "samples_add_up",
+        "every_found_hijack_raises_an_alert",
     ] {
         assert!(broken.contains(&promise), "{promise} is not among {broken:?}");
     }
