@@ -57,9 +57,9 @@ fn a_module_is_found_by_its_sum_and_in_lower_case() {
         network.world.file(name, text.as_bytes());
         assert_eq!([network.ask(&["audit", name]).code, network.ask(&["audit", name, "--pack", "all.pack"]).code], [code; 2], "{text}");
     }
-    for typed in [&sum.to_string(), "go.example/Team/a@v1.0.0"] {
+    for (typed, shown) in [(sum.to_string(), format!(">{sum}<")), ("go.example/Team/a@v1.0.0".to_owned(), ">Release v1.0.0<".to_owned())] {
         let query: String = url::form_urlencoded::byte_serialize(typed.as_bytes()).collect();
-        assert!(String::from_utf8_lossy(&page(&network, &format!("/search?q={query}"))).contains(&format!(">{sum}<")), "{typed}");
+        assert!(String::from_utf8_lossy(&page(&network, &format!("/search?q={query}"))).contains(&shown), "{typed}");
     }
 }
 
