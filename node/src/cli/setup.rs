@@ -317,7 +317,6 @@ async fn learn_network(places: &Places, coordinator: &str, policy: &str) -> anyh
     Ok(())
 }
 
-/// The operator's root key. Makes it for a new node only: a coordinator must not enrol an operator who has not certified this node.
 /// Repeats a volunteer's request to join, because the coordinator may have removed it. Otherwise the request changes nothing.
 async fn volunteer_again(places: &Places, args: &Args) -> anyhow::Result<()> {
     let Some(address) = &args.volunteer else { return Ok(()) };
@@ -330,6 +329,7 @@ async fn volunteer_again(places: &Places, args: &Args) -> anyhow::Result<()> {
     Ok(())
 }
 
+/// The operator's root key. Makes it for a new node only: a coordinator must not enrol an operator who has not certified this node.
 fn root_key(places: &Places, name: &str) -> anyhow::Result<RootKey> {
     let certificate = places.data.join("certificate.json");
     if !certificate.exists() {
