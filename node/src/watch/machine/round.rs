@@ -192,8 +192,9 @@ impl Machine {
             let words = "its page does not show the change that the feed announced";
             return [self.postpone(package, look, words, now), vec![self.queue(Some(package.clone()), chosen)]].concat();
         }
-        let chosen = Chosen { postponement: Postponement::Ends, ..chosen };
-        vec![self.queue(Some(package.clone()), chosen)]
+        // A listed package is also requested in turn. That page may be old too, so it does not answer a change that still waits.
+        let postponement = if look.is_change { Postponement::Ends } else { Postponement::Stays };
+        vec![self.queue(Some(package.clone()), Chosen { postponement, ..chosen })]
     }
 
     fn age(&self, look: &Look, listing: &Listing, chosen: &Chosen) -> Age {

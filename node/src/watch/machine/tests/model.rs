@@ -430,6 +430,28 @@ fn manners() -> impl Strategy<Value = Manner> {
     prop::sample::select(vec![Manner::Python, Manner::Npm, Manner::Window, Manner::Index, Manner::List])
 }
 
+#[test]
+fn an_old_page_that_was_requested_in_turn_does_not_answer_an_announced_release() {
+    let mut world = World::new(Manner::Python);
+    world.settings = settings(Feed::Serial, [(package(0), Wanted::Every)].into());
+    world.run();
+    world.registry.publish(0, world.now);
+    world.registry.stale.insert(0, u32::MAX);
+    // The pauses between the requests for the change grow, until the package's turn comes within one.
+    for _ in 0..4 {
+        world.run();
+    }
+    world.registry.feed_problem = Some(Problem::new(Kind::Passing, "fault"));
+    let end = world.now.plus(Duration::from_hours(1));
+    while world.now < end {
+        world.run();
+        assert!(world.disk.saved.as_ref().unwrap().owed.contains_key(&package(0)));
+    }
+    (world.registry.feed_problem, world.registry.stale) = (None, BTreeMap::new());
+    world.settle();
+    assert_eq!(world.disk.jobs, [("pkg:npm/p0@4".to_owned(), 1)].into());
+}
+
 proptest! {
     #![proptest_config(ProptestConfig { cases: 256, ..ProptestConfig::default() })]
 
