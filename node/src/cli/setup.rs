@@ -194,7 +194,7 @@ async fn make(places: &Places, args: &Args, invitation: Option<Invitation>) -> a
     let invitation = match (invitation, &args.volunteer) {
         (_, Some(address)) => Some(join::open_invitation(address).await?),
         (None, None) if args.may_ask() => {
-            ask("Invitation to a network, or nothing for a node of your own:")?.as_deref().map(parse_invitation).transpose()?
+            ask("Invitation to a network, or nothing for a node of your own:", |answer| answer.map(parse_invitation).transpose())?
         }
         (given, None) => given,
     };

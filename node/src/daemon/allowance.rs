@@ -89,11 +89,6 @@ impl Allowance {
         self.limits.download_bytes_per_day.is_some_and(|limit| self.downloads.bytes >= limit)
     }
 
-    /// Returns whether the network misses the node's votes until midnight. For a volunteer, reaching the limit is no problem.
-    pub(super) fn stops_a_voter(&self) -> bool {
-        !self.limits.is_volunteer && self.has_used_downloads()
-    }
-
     pub(super) fn must_rest(&self) -> bool {
         self.rest_owed > REST_OWED_MAX || self.has_used_downloads()
     }

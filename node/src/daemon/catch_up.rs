@@ -157,26 +157,26 @@ impl CatchUp {
     pub(super) async fn run(self, mut news: watch::Receiver<Known>, mut of_volunteers: mpsc::UnboundedReceiver<Vec<Call>>) {
         let Ok(http) = Http::new().inspect_err(|error| tracing::error!(%error, "the node does not catch up")) else { return };
         let mut done = Progress::open(FORMAT, self.data_dir.join("catch-up.json"));
-        let mut calls = Calls::open(&self.data_dir);
+        let (mut calls, no_list) = (Calls::open(&self.data_dir), WatchList::default());
         loop {
             let known = news.borrow_and_update().clone();
             // A policy that was written by hand may name no log, and then the node knows neither the members nor a list.
             let is_member = known.members().is_none_or(|policy| policy.enrolled().contains(&self.operator));
-            let list = known.list().cloned().unwrap_or_default();
+            let list = known.list().unwrap_or(&no_list);
             if let Some(join) = self.join(&known).filter(|join| done.value != Some(*join)) {
-                match self.queue_all(&http, &list, &mut calls).await {
+                match self.queue_all(&http, list, &mut calls).await {
                     Ok(()) => done.set(join),
                     Err(error) => tracing::warn!("earlier releases of the network cannot be queued yet; trying again soon: {error:#}"),
                 }
             }
-            if is_member && let Err(error) = self.follow_verdicts(&http, &list, &mut calls).await {
+            if is_member && let Err(error) = self.follow_verdicts(&http, list, &mut calls).await {
                 // The task that submits results reports a coordinator that does not answer.
                 tracing::debug!("no news of pending releases: {error:#}");
             }
             tokio::select! {
                 () = tokio::time::sleep(FOLLOW_EVERY) => {}
                 Ok(()) = news.changed() => {}
-                Some(new) = of_volunteers.recv() => self.follow_volunteers(new, &list, &mut calls).await,
+                Some(new) = of_volunteers.recv() => self.follow_volunteers(new, list, &mut calls).await,
             }
         }
     }

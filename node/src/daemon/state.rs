@@ -1,6 +1,7 @@
 //! Describes the running node for its monitoring and its reports.
 
 use quorate_proto::node_report::NodeState;
+use quorate_schedule::Role;
 use tokio::time::Instant;
 
 use super::Daemon;
@@ -23,7 +24,8 @@ impl Daemon {
             *sight = sight.after(watches, actions, self.config.watch.every(), Instant::now().into_std());
             sight.unfollowed = self.watches.unfollowed();
             sight.load = self.work.load();
-            sight.is_at_limit = self.allowance.stops_a_voter();
+            // For a volunteer, reaching the limit is no problem, because the network misses no vote.
+            sight.is_at_limit = self.membership.role() == Role::Voter && self.allowance.has_used_downloads();
             sight.refusal = self.reporter.as_ref().and_then(super::Reporter::refusal);
         });
         let state = self.state();

@@ -1,6 +1,6 @@
 //! What the person decides about a new node: by options, or by answers in a terminal.
 
-use std::io::{self, IsTerminal as _};
+use std::io::{self, BufRead, IsTerminal as _};
 
 use anyhow::{Context as _, bail, ensure};
 use quorate_proto::PackageType;
@@ -45,7 +45,7 @@ impl Choices {
         let allowed = match &args.allow_registries {
             Some(given) => given.clone(),
             None if args.volunteer.is_some() => Allowed::of(OF_VOLUNTEERS.into()),
-            None if asks_voter => ask(allowed::QUESTION)?.unwrap_or_default().parse().map_err(anyhow::Error::msg)?,
+            None if asks_voter => ask(allowed::QUESTION, |answer| answer.unwrap_or_default().parse().map_err(anyhow::Error::msg))?,
             None => Allowed::default(),
         };
         let follows_requests = args.follow_requests || (asks_voter && agrees(REQUESTS_QUESTION)?);
@@ -54,11 +54,11 @@ impl Choices {
         let may_need_feed = invitation.is_none() || watches_npm || (asks_voter && allowed.has(PackageType::Npm));
         let question =
             format!("URL of npm's change feed, {} (or nothing, to use the network's feed or to poll):", change_feed::DESCRIPTION);
-        let npm_feed = match &args.npm_feed {
-            None if args.may_ask() && may_need_feed => ask(&question)?,
-            given => given.clone(),
+        let parse_feed = |address: Option<&str>| Ok(address.map(change_feed::parse).transpose()?);
+        let npm_feed = match args.npm_feed.as_deref() {
+            None if args.may_ask() && may_need_feed => ask(&question, parse_feed)?,
+            given => parse_feed(given)?,
         };
-        let npm_feed = npm_feed.as_deref().map(change_feed::parse).transpose()?;
         let may_need_token = args.may_ask() && stated.tokens.is_empty() && args.git_mirror.is_empty();
         let github_token = if may_need_token { ask_for_secret(TOKEN_QUESTION)? } else { None };
         Ok(Self { name, allowed, follows_requests, npm_feed, github_token })
@@ -68,26 +68,44 @@ impl Choices {
 /// The operator's name: as given, as invited, as at the first attempt, or as the person answers.
 pub(super) fn name(places: &Places, args: &Args, invitation: Option<&Invitation>) -> anyhow::Result<String> {
     let known = args.name.clone().or_else(|| invitation?.name.clone());
-    let name = match (known, places.names().as_slice()) {
-        (Some(name), _) => name,
-        (None, [name]) => name.clone(),
-        (None, _) if args.may_ask() => ask("Your public name, such as that of your organisation:")?.unwrap_or_default(),
+    match (known, places.names().as_slice()) {
+        (Some(name), _) => checked_name(&name),
+        (None, [name]) => checked_name(name),
+        (None, _) if args.may_ask() => {
+            ask("Your public name, such as that of your organisation:", |name| checked_name(name.unwrap_or_default()))
+        }
         (None, _) => bail!("the operator has no name: pass --name NAME"),
-    };
-    ensure!(is_plain_name(&name), "name `{name}`: expected 1 to 64 letters, digits, `-`, `_` and `.`");
-    Ok(name)
+    }
 }
 
-/// Asks a question. Returns `None` for an empty answer.
-pub(super) fn ask(question: &str) -> anyhow::Result<Option<String>> {
-    eprint!("{question} ");
-    let mut answer = String::new();
-    io::stdin().read_line(&mut answer).context("reading the answer")?;
-    Ok(Some(answer.trim().to_owned()).filter(|answer| !answer.is_empty()))
+fn checked_name(name: &str) -> anyhow::Result<String> {
+    ensure!(is_plain_name(name), "name `{name}`: expected 1 to 64 letters, digits, `-`, `_` and `.`");
+    Ok(name.to_owned())
+}
+
+/// Asks a question until `parse` accepts the answer, or the input ends. An empty answer is `None`.
+pub(super) fn ask<T>(question: &str, parse: impl Fn(Option<&str>) -> anyhow::Result<T>) -> anyhow::Result<T> {
+    ask_from(io::stdin().lock(), question, parse)
+}
+
+fn ask_from<T>(mut input: impl BufRead, question: &str, parse: impl Fn(Option<&str>) -> anyhow::Result<T>) -> anyhow::Result<T> {
+    loop {
+        eprint!("{question} ");
+        let mut answer = String::new();
+        let has_ended = input.read_line(&mut answer).context("reading the answer")? == 0;
+        match parse(Some(answer.trim()).filter(|answer| !answer.is_empty())) {
+            Err(error) if !has_ended => eprintln!("{error:#}"),
+            result => return result,
+        }
+    }
 }
 
 fn agrees(question: &str) -> anyhow::Result<bool> {
-    Ok(ask(question)?.is_none_or(|answer| ["y", "yes"].contains(&answer.to_lowercase().as_str())))
+    ask(question, |answer| match answer.map(str::to_lowercase).as_deref() {
+        None | Some("y" | "yes") => Ok(true),
+        Some("n" | "no") => Ok(false),
+        Some(_) => bail!("answer `y` or `n`"),
+    })
 }
 
 fn ask_for_secret(question: &str) -> anyhow::Result<Option<String>> {
@@ -96,4 +114,16 @@ fn ask_for_secret(question: &str) -> anyhow::Result<Option<String>> {
     let answer = answer.trim();
     ensure!(answer.chars().all(|c| c.is_ascii_graphic()), "a token has only visible ASCII characters: copy it again");
     Ok(Some(answer.to_owned()).filter(|answer| !answer.is_empty()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_wrong_answer_repeats_the_question_until_the_input_ends() {
+        let name = |typed: &str| ask_from(typed.as_bytes(), "Name:", |name| checked_name(name.unwrap_or_default())).ok();
+        assert_eq!(name("two words\n\n acme \nother\n").as_deref(), Some("acme"));
+        assert_eq!(name("two words\n"), None);
+    }
 }

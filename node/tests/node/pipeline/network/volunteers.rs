@@ -124,6 +124,25 @@ async fn a_node_that_has_used_its_downloads_begins_nothing_and_the_owner_learns_
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_volunteer_at_its_limit_is_ready_until_it_gets_a_vote() {
+    let machine = machine().await;
+    let (_coordinator, network) = network(&machine).await;
+    set_up(&machine, "alpha", &machine.invitation().await).await;
+    network.owner("volunteer allow").await;
+    let monitored = format!("127.0.0.1:{}", quorate_tests::free_port());
+    set_up(&machine, "bravo", &format!("--volunteer {} --monitoring {monitored}", network.address)).await;
+    edit(&machine, "bravo", "download_bytes_per_day = 21474836480", "download_bytes_per_day = 1");
+    let _node = run(&machine, "bravo");
+    let record = async || Some(network.owner("volunteer show bravo").await).filter(|record| record.contains("daily limit of downloads"));
+    until(&machine, "no report", record).await;
+    let readyz = format!("http://{monitored}/readyz");
+    let misses_votes = async || network.text(&readyz).await.map(|said| said.contains("casts no vote"));
+    assert_eq!(misses_votes().await, Some(false));
+    network.owner("volunteer promote bravo").await;
+    until(&machine, "it is ready", async || misses_votes().await.filter(|is_missed| *is_missed)).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_private_name_is_refused_by_the_command_and_rejected_by_the_node() {
     let machine = machine().await;
     set_up(&machine, "alpha", "--first none").await;
