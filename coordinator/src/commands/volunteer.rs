@@ -85,7 +85,7 @@ pub fn run(Arguments { command, location }: &Arguments) -> anyhow::Result<()> {
         }
         Command::Remove { volunteer } => {
             let Volunteer { name, operator, .. } = find(&state, volunteer)?;
-            let has_vote = policy().is_ok_and(|policy| policy.enrolled().contains(&operator));
+            let has_vote = policy()?.enrolled().contains(&operator);
             anyhow::ensure!(!has_vote, "`{name}` was promoted: first take its vote away with `quorate-coordinator remove {name}`");
             volunteers::remove(&state, operator).context("removing the volunteer")?;
             writeln!(out, "removed `{name}`")?;

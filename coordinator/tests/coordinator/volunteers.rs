@@ -63,6 +63,10 @@ async fn a_mismatch_calls_the_voters_and_is_shown_only_once_they_confirm_it() {
 
     assert!(command(&place, "volunteer promote operator-9").unwrap().contains("need 2 of 3 operators"));
     assert!(command(&place, "volunteer remove operator-9").unwrap_err().contains("was promoted"));
+    let (policy, away) = (place.folder.path().join("policy.toml"), place.folder.path().join("away.toml"));
+    std::fs::rename(&policy, &away).unwrap();
+    assert!(command(&place, "volunteer remove operator-9").unwrap_err().contains("reading the policy"));
+    std::fs::rename(&away, &policy).unwrap();
     command(&place, "remove operator-9").unwrap();
     command(&place, "volunteer remove operator-9").unwrap();
     until("it is refused", async || accuse(&running, &helper, &[]).await.0 == 403).await;
