@@ -51,9 +51,13 @@ pub(super) struct Server {
 }
 
 impl Server {
-    /// Returns the URL that the dashboard gives to visitors.
+    /// Returns the URL that the dashboard gives to visitors, or a placeholder if the configuration does not tell it.
     pub(super) fn public_address(&self, config: &Config) -> String {
-        config.address.as_ref().unwrap_or(&self.url).trim_end_matches('/').to_owned()
+        match &config.address {
+            Some(address) => address.trim_end_matches('/').to_owned(),
+            None if config.listen.ip().is_unspecified() => "COORDINATOR_URL".to_owned(),
+            None => self.url.clone(),
+        }
     }
 
     /// Listens, and catches signals from now on: whoever reads `ready.json` may stop the process at once.

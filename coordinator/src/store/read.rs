@@ -150,29 +150,41 @@ impl Store {
     /// The files of a release, or of all releases of a package, and whether there may be more. A package URL without qualifiers stands
     /// for all registries, one with qualifiers for itself only. A Go module in lower case stands for its path in any case.
     pub fn artifacts_of(&self, package: &Purl, limit: usize, budget: &Budget) -> Result<(Vec<ArtifactId>, bool), StoreError> {
-        let (name, version) = (rows::unqualified(package), package.version());
-        let is_qualified = name != package.to_string();
-        let is_module = package.kind() == Some(quorate_proto::PackageType::Golang);
-        let is_meant = |slot: &ArtifactSlot| {
-            let found = if version.is_none() { &slot.package.without_version() } else { &slot.package };
-            if is_qualified {
-                slot.is_of(package)
-            } else {
-                rows::unqualified(found) == name || (is_module && rows::unqualified(&found.folded()) == name)
-            }
-        };
-        let mut found = Vec::new();
+        let (mut found, is_meant) = (Vec::new(), is_meant_by(package));
         for row in self.index.scan(&rows::package_prefix(package), Order::Ascending) {
             if found.len() == limit || !budget.spend() {
                 return Ok((found, true));
             }
-            let artifact = rows::artifact_of_package(&row?.0)?;
-            let artifact = self.artifact(&artifact)?.ok_or(IndexError::Row("package"))?;
-            if is_meant(&artifact.slot) && !self.is_renamed(&artifact)? {
-                found.push(artifact);
+            found.extend(self.artifact_in_row(&row?.0, &is_meant)?);
+        }
+        Ok((found, false))
+    }
+
+    /// Lists the releases among [`Self::artifacts_of`] a package, and whether there may be more. Only one file of each is read, because a
+    /// release can have dozens of wheels.
+    pub(crate) fn rebuilt_releases_of(&self, package: &Purl, limit: usize) -> Result<(Vec<Purl>, bool), StoreError> {
+        let (prefix, is_meant) = (rows::package_prefix(package), is_meant_by(package));
+        let (mut found, mut found_prefix) = (Vec::new(), None);
+        for row in self.index.scan(&prefix, Order::Ascending) {
+            let (key, _) = row?;
+            if found_prefix.as_ref().is_some_and(|prefix: &Vec<u8>| key.starts_with(prefix)) {
+                continue;
+            }
+            if found.len() == limit {
+                return Ok((found, true));
+            }
+            if let Some(artifact) = self.artifact_in_row(&key, &is_meant)? {
+                found_prefix = Some(rows::package_prefix(&artifact.slot.package));
+                found.push(artifact.slot.package);
             }
         }
         Ok((found, false))
+    }
+
+    /// Returns the artifact that a package's row names, unless it is not meant or has a newer name.
+    fn artifact_in_row(&self, key: &[u8], is_meant: impl Fn(&ArtifactSlot) -> bool) -> Result<Option<ArtifactId>, StoreError> {
+        let artifact = self.artifact(&rows::artifact_of_package(key)?)?.ok_or(IndexError::Row("package"))?;
+        Ok((is_meant(&artifact.slot) && !self.is_renamed(&artifact)?).then_some(artifact))
     }
 
     pub(super) fn artifact(&self, key: &ArtifactKey) -> Result<Option<ArtifactId>, StoreError> {
@@ -484,4 +496,19 @@ impl Store {
 
 pub(super) fn read_artifact(value: &[u8]) -> Result<ArtifactId, StoreError> {
     serde_json::from_slice(value).map_err(|_| IndexError::Row("artifact").into())
+}
+
+/// Returns a test of whether a file belongs to `package`, as [`Store::artifacts_of`] defines that.
+fn is_meant_by(package: &Purl) -> impl Fn(&ArtifactSlot) -> bool {
+    let name = rows::unqualified(package);
+    let is_qualified = name != package.to_string();
+    let is_module = package.kind() == Some(quorate_proto::PackageType::Golang);
+    move |slot| {
+        let found = if package.version().is_none() { &slot.package.without_version() } else { &slot.package };
+        if is_qualified {
+            slot.is_of(package)
+        } else {
+            rows::unqualified(found) == name || (is_module && rows::unqualified(&found.folded()) == name)
+        }
+    }
 }

@@ -19,7 +19,7 @@ use super::answer::newest_results;
 use crate::store::rows::unqualified;
 use crate::store::{Budget, LoggedComparison, Store, StoreError, VerdictView};
 
-/// The most rebuilt files, and the most compared releases, that are listed of a package.
+/// The most rebuilt files that are read of a release, and the most rebuilt or compared releases that are listed of a package.
 const FILES_READ_MAX: usize = 1_000;
 const RELEASES_READ_MAX: usize = 5_000;
 
@@ -37,6 +37,7 @@ pub(crate) struct ReleaseReader<'r> {
 pub(crate) struct Versions {
     /// The newest is first.
     pub(crate) releases: Vec<Purl>,
+    /// Whether some are missing. The store does not sort versions, so the newest may be among them.
     pub(crate) is_truncated: bool,
 }
 
@@ -70,13 +71,13 @@ impl<'r> ReleaseReader<'r> {
     /// Lists the releases that were rebuilt, compared or named by an advisory. They keep the qualifiers of `package`.
     pub(crate) fn versions_of(&self, package: &Purl) -> Result<Versions, StoreError> {
         let package = package.without_version();
-        let (files, is_truncated) = self.store.artifacts_of(&package, FILES_READ_MAX, &Budget::default())?;
-        let is_qualified = is_qualified(&package);
-        let mut releases: Vec<_> = files.into_iter().map(|file| file.slot.package).collect();
+        let (mut releases, mut is_truncated) = self.store.rebuilt_releases_of(&package, RELEASES_READ_MAX)?;
         // The list of compared releases does not tell registries apart.
-        if !is_qualified {
+        if !is_qualified(&package) {
             releases = releases.into_iter().map(|release| unqualified(&release).parse().unwrap_or(release)).collect();
-            releases.extend(self.store.compared_releases_of(&package, RELEASES_READ_MAX)?);
+            let compared = self.store.compared_releases_of(&package, RELEASES_READ_MAX + 1)?;
+            is_truncated |= compared.len() > RELEASES_READ_MAX;
+            releases.extend(compared);
             releases.extend(self.advisories.releases_of(self.policy, &package));
         }
         let by_version: BTreeMap<_, _> = releases.into_iter().map(|release| (version(&release).to_owned(), release)).collect();
@@ -85,16 +86,33 @@ impl<'r> ReleaseReader<'r> {
         Ok(Versions { releases, is_truncated })
     }
 
-    /// Reads a release, or the newest release of a package that has no version. Returns `None` if the network knows none.
+    /// Reads a release, or the newest release of a package that has no version.
     pub(crate) fn newest(&self, package: &Purl) -> Result<Option<Release>, StoreError> {
-        if package.version().is_some() {
-            return self.read(package);
+        if package.version().is_some() { self.read(package) } else { self.newest_of(&self.versions_of(package)?) }
+    }
+
+    /// Reads the newest release about which evidence counts. Returns `None` if the list may lack the newest, or if that still waits for
+    /// its first verdict, because an older release must not speak for it.
+    pub(crate) fn newest_of(&self, versions: &Versions) -> Result<Option<Release>, StoreError> {
+        if versions.is_truncated {
+            return Ok(None);
         }
-        self.versions_of(package)?.releases.iter().find_map(|release| self.read(release).transpose()).transpose()
+        for release in &versions.releases {
+            let (release, is_complete) = self.read_counted(release)?;
+            if release.is_some() || !is_complete {
+                return Ok(release);
+            }
+        }
+        Ok(None)
     }
 
     /// Reads a release. Returns `None` if no evidence about it counts.
     pub(crate) fn read(&self, release: &Purl) -> Result<Option<Release>, StoreError> {
+        Ok(self.read_counted(release)?.0)
+    }
+
+    /// Also returns whether every file with a rebuild attestation was read and has a verdict.
+    fn read_counted(&self, release: &Purl) -> Result<(Option<Release>, bool), StoreError> {
         let (files, is_truncated) = self.store.artifacts_of(release, FILES_READ_MAX, &Budget::default())?;
         let (mut rebuilt, mut known, mut is_complete) = (Vec::new(), KnownFiles::default(), !is_truncated);
         for file in files {
@@ -115,7 +133,7 @@ impl<'r> ReleaseReader<'r> {
         rebuilt.sort_by(|one, other| one.artifact().cmp(other.artifact()));
         let compared = self.comparisons(release)?;
         let answer = decide_release(self.policy, &self.advisories, release, &known, &compared, self.now);
-        Ok(answer.map(|answer| Release { package: release.clone(), rebuilt, compared, answer, is_complete }))
+        Ok((answer.map(|answer| Release { package: release.clone(), rebuilt, compared, answer, is_complete }), is_complete))
     }
 
     fn comparisons(&self, release: &Purl) -> Result<Vec<FileComparisons>, StoreError> {

@@ -32,6 +32,8 @@ pub(super) struct Package {
     pub asked: Purl,
     /// The release that was asked for, or else the newest ones.
     timeline: Vec<Release>,
+    /// Whether the timeline begins with the release that was asked for, or else with the newest.
+    has_subject: bool,
     /// The other known releases, the newest first.
     others: Vec<Purl>,
     is_truncated: bool,
@@ -48,11 +50,10 @@ impl Package {
         let reader = ReleaseReader::new(store, policy, now);
         let versions = reader.versions_of(&asked)?;
         let (is_truncated, is_unlogged) = (versions.is_truncated, versions.releases.is_empty());
-        let (mut timeline, mut others) = (Vec::<Release>::new(), Vec::new());
-        if asked.version().is_some() {
-            timeline.extend(reader.read(&asked)?);
-        }
-        for release in versions.releases.into_iter().filter(|release| release.version() != asked.version()) {
+        let subject = if asked.version().is_some() { reader.read(&asked)? } else { reader.newest_of(&versions)? };
+        let (has_subject, shown) = (subject.is_some(), subject.as_ref().map_or(&asked, |release| &release.package).clone());
+        let (mut timeline, mut others) = (Vec::from_iter(subject), Vec::new());
+        for release in versions.releases.into_iter().filter(|release| release.version() != shown.version()) {
             let has_room = timeline.len() < RELEASES_SHOWN && timeline.iter().map(Release::attestations).sum::<usize>() < ATTESTATIONS_READ;
             if asked.version().is_none() && has_room { timeline.extend(reader.read(&release)?) } else { others.push(release) }
         }
@@ -62,8 +63,8 @@ impl Package {
             Some(file) if asked.version().is_some() => BuiltWith::of_verdict(store, &file.view.verdict)?,
             _ => None,
         };
-        let change = timeline.first().map_or_else(|| Ok(html! {}), |first| review::render(store, first))?;
-        Ok(Self { asked, timeline, others, is_truncated, is_unlogged, advised, change, builds })
+        let change = timeline.first().filter(|_| has_subject).map_or_else(|| Ok(html! {}), |first| review::render(store, first))?;
+        Ok(Self { asked, timeline, has_subject, others, is_truncated, is_unlogged, advised, change, builds })
     }
 
     /// Returns whether an operator has checked any release.
@@ -85,7 +86,7 @@ impl Package {
             return self.advised.page(&self.title(), self.builds.as_ref());
         }
         let ((name, version), all) = (words::package(&self.asked), self.asked.without_version());
-        let first = self.timeline.first();
+        let first = self.timeline.first().filter(|_| self.has_subject);
         html! {
             nav class="crumbs" aria-label="Where you are" {
                 a href="/" { "Overview" } " / "
@@ -117,12 +118,16 @@ impl Package {
 
     /// Renders the decision about the release that was asked for, or else about the newest one.
     fn banner(&self) -> Html {
-        let Some((first, older)) = self.timeline.split_first() else {
+        let Some((first, older)) = self.timeline.split_first().filter(|_| self.has_subject) else {
             return html! {
                 section class="banner d-hold" aria-label="Decision" {
                     @if self.asked.version().is_some() && !self.others.is_empty() {
                         p class="meaning break" { "No operator has checked version " (words::package(&self.asked).1) ". The known releases are listed below." }
-                    } @else { p class="meaning" { "There is no verdict on it yet. Canary tests are not counted." } }
+                    } @else if self.is_truncated {
+                        p class="meaning" { "This package has too many releases to tell which is the newest. Search for its name with a version." }
+                    } @else if self.timeline.is_empty() {
+                        p class="meaning" { "There is no verdict on it yet. Canary tests are not counted." }
+                    } @else { p class="meaning" { "The newest release has no verdict yet. The releases below are older." } }
                 }
             };
         };
@@ -130,6 +135,7 @@ impl Package {
         let flagged = older.iter().filter(|release| release.is_flagged()).count();
         html! {
             (release::banner(first, &format!("{which} {}", words::package(&first.package).1)))
+            @if self.asked.version().is_none() { p class="quiet" { "If the registry has a newer release, no operator has checked that yet." } }
             @if flagged > 0 { p class="warn" { "The list below also has " (words::counted(flagged, "flagged release")) "." } }
         }
     }

@@ -90,6 +90,24 @@ async fn a_package_begins_with_its_newest_release_although_only_an_older_one_was
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn the_newest_release_is_found_behind_a_thousand_files_of_older_ones() {
+    let mut scene = Scene::start().await;
+    // The store orders a package's releases by their hashes, and that of 2.0 comes after that of 1.0.
+    let wheel = |number| {
+        let mut file = artifact("wheels", "1.0", &format!("{number}"));
+        file.slot.file = format!("wheels-1.0-{number}-py3-none-any.whl").parse().unwrap();
+        file
+    };
+    for batch in (0..1_010).map(wheel).collect::<Vec<_>>().chunks(101) {
+        let items: Vec<_> = batch.iter().map(|file| scene.network.nodes[0].sign(file, identical(file))).collect();
+        scene.running.submit(&items).await.unwrap();
+    }
+    let newest = artifact("wheels", "2.0", "2.0");
+    scene.say(3, &newest, &backdoored(&newest, None), None).await;
+    assert!(text(&scene.running, "/badge/pkg:pypi/wheels").await.contains(">2.0 fail<"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn the_front_page_counts_the_watch_list_and_the_operators_that_work() {
     let mut scene = Scene::start().await;
     let names = ["verified", "checked", "generated", "hijacked", "unknown"];
