@@ -85,7 +85,7 @@ def draw_terminal(output: str) -> str:
 
 def photograph_dashboard(directory: Path, picture: Path) -> None:
     address = subprocess.check_output(["bash", "-c", 'source ./env && echo "$QUORATE_SERVER"'], cwd=directory, text=True).strip()
-    options = ["--headless", "--hide-scrollbars", "--disable-background-networking", "--window-size=1200,875"]
+    options = ["--headless", "--hide-scrollbars", "--disable-background-networking", "--window-size=1200,1240"]
     # Chromium refuses to start its sandbox as root. It opens only the demo's own page.
     options += ["--no-sandbox"] if os.geteuid() == 0 else []
     profile = f"--user-data-dir={directory / 'chromium'}"

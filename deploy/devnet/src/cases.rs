@@ -47,6 +47,11 @@ pub(crate) enum Expected {
         /// Path of the added file in the wheel.
         member: String,
     },
+    /// The state `suspect`. Every operator built the tag, and reports the generated file that differs.
+    Generated {
+        /// Path of that file in the wheel.
+        member: String,
+    },
     /// Any state.
     Any,
 }
@@ -69,7 +74,7 @@ impl Expected {
         match self {
             Self::State(state) => state,
             Self::FromTag | Self::Held => "reproduced",
-            Self::Backdoor { .. } | Self::Hijacked => "suspect",
+            Self::Backdoor { .. } | Self::Generated { .. } | Self::Hijacked => "suspect",
             Self::Any => "any",
         }
     }

@@ -2,8 +2,8 @@
 //!
 //! All parts are separate processes on loopback with the same programs, commands and files as anywhere else. Read [`cases`] first
 //! (releases and expected verdicts), then [`network`] and [`operator`] (keys, policy, configuration, processes), [`lie`] (the
-//! operator that signs without building), [`story`] (two attacks), [`report`] (progress, table, commands to try) and [`workspace`]
-//! (the files that the manual uses).
+//! operator that signs without building), [`story`] (two attacks), [`sample`] (a volunteer's finding), [`report`] (progress, table,
+//! commands to try) and [`workspace`] (the files that the manual uses).
 
 mod backdoor;
 mod cases;
@@ -11,6 +11,7 @@ mod lie;
 mod network;
 mod operator;
 mod report;
+mod sample;
 mod story;
 mod workspace;
 
@@ -30,7 +31,7 @@ use crate::report::Row;
 use crate::story::Story;
 
 /// Runs the demo network on this machine: a coordinator, and five operators who rebuild real packages. An attacker then publishes
-/// two releases, and the gate refuses to serve them to pip.
+/// two releases, and the gate refuses to serve them to pip. A volunteer finds a third, whose payload is in generated code.
 #[derive(Parser)]
 #[command(name = "deploy/devnet/run", version)]
 struct Args {
@@ -106,11 +107,13 @@ async fn run(args: &Args) -> anyhow::Result<(Network, bool)> {
         dir.display()
     );
     let ready = Instant::now();
+    let sampled = sample::hijack(&upstream, &network).await?;
     cases.extend_from_slice(&honest);
     let mut rows = report::until_all_have_answered(&network, &cases).await?;
     let [wheel, sdist] = story.hijack(&network).await?;
-    let attacks = [wheel, sdist, story.commit_an_install_script()?];
+    let attacks = [wheel, sdist, story.commit_an_install_script()?, sampled];
     rows.extend(report::until_all_have_answered(&network, &attacks).await?);
+    sample::until_credited(&network, &attacks[3]).await?;
     let seconds = ready.elapsed().as_secs_f64();
     let is_guarded = story.install(&network, [&honest[0], &attacks[0], &attacks[2]]).await?;
     match args.format {

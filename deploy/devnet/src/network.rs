@@ -10,6 +10,7 @@ use serde_json::Value;
 use crate::cases::Case;
 use crate::lie;
 use crate::operator::Operator;
+use crate::story::NAME;
 use quorate_devnet::process::{self, Running};
 use quorate_devnet::upstream::Upstream;
 
@@ -100,7 +101,21 @@ impl Network {
         let mut node = last.start(&listed(&said["mesh"]), &format!("{}orders_per_day = 0\n", network.submission()), cases).await?;
         node.ready().await.context("starting a node")?;
         network.processes.push(node);
+        network.start_volunteer(dir, &config, upstream).await?;
         Ok(network)
+    }
+
+    /// Publishes a watch list, lets the network sample the rest of the Python index, and starts a volunteer.
+    async fn start_volunteer(&mut self, dir: &Path, config: &Path, upstream: &Upstream) -> anyhow::Result<()> {
+        let (watched, pinned) = (format!("pkg:pypi/{NAME}"), format!("pkg:pypi/{NAME}@1.0.0"));
+        for command in [&["watch", "add", &watched, &pinned][..], &["watch", "follow", "pypi"], &["volunteer", "allow"]] {
+            process::run("quorate-coordinator", &[command, &["--config", path(config)]].concat()).await?;
+        }
+        let volunteer = Operator::set_up_volunteer(dir, &self.address, upstream).await?;
+        let mut node = volunteer.start(&[], "", &[]).await?;
+        node.ready().await.context("starting the volunteer's node")?;
+        self.processes.push(node);
+        Ok(())
     }
 
     /// Announces a drill on the case before any node can vote on it. The log does not show yet which file it is. Returns the drill's id.

@@ -16,6 +16,9 @@ use crate::story::{self, POLL_SECONDS};
 /// Names of the first operators. Further ones have numbers.
 const NAMES: [&str; 8] = ["alpha", "bravo", "charlie", "delta", "echo", "foxtrot", "golf", "hotel"];
 
+/// The name of the volunteer, who has no vote.
+pub(crate) const VOLUNTEER: &str = "helper";
+
 /// An operator and its one node.
 #[derive(Clone, Debug)]
 pub(crate) struct Operator {
@@ -29,9 +32,19 @@ pub(crate) struct Operator {
 impl Operator {
     pub(crate) async fn set_up(dir: &Path, index: usize, upstream: &Upstream) -> anyhow::Result<Self> {
         let name = NAMES.get(index).map_or_else(|| format!("operator-{}", index + 1), |name| (*name).to_owned());
-        let (dir, watched) = (dir.join(&name), format!("pkg:pypi/{}", story::NAME));
-        let setup = ["setup", "--yes", "--no-start", "--dir", path(&dir), "--name", &name, "--watch", &watched];
-        let enrolment = process::run("quorate-node", &setup).await?;
+        Self::with_options(dir, name, upstream, ["--watch", &format!("pkg:pypi/{}", story::NAME)]).await
+    }
+
+    /// Joins the network of a running coordinator as a volunteer.
+    pub(crate) async fn set_up_volunteer(dir: &Path, coordinator: &str, upstream: &Upstream) -> anyhow::Result<Self> {
+        Self::with_options(dir, VOLUNTEER.to_owned(), upstream, ["--volunteer", coordinator]).await
+    }
+
+    async fn with_options(dir: &Path, name: String, upstream: &Upstream, [option, value]: [&str; 2]) -> anyhow::Result<Self> {
+        let dir = dir.join(&name);
+        let setup = ["setup", "--yes", "--no-start", "--dir", path(&dir), "--name", &name, option, value];
+        // Without programs in `PATH`, `setup` does not spend seconds on checks that `deploy/devnet/run` has already made.
+        let enrolment = process::run_under(&["env", &format!("PATH={}", path(&dir))], "quorate-node", &setup).await?;
         Ok(Self { name, enrolment, dir, upstream: upstream.clone() })
     }
 
@@ -67,7 +80,9 @@ impl Operator {
 
     fn changes(&self, bootstrap: &[String]) -> String {
         let (bootstrap, mirror) = (quoted(bootstrap), self.upstream.mirror_rule(&self.name));
-        // Downloads are checked by digest, so nodes on one machine can share their cache.
+        let changelog = self.upstream.changelog(&self.name);
+        // Downloads are checked by digest, so nodes on one machine can share their cache. The local registry counts as private, because
+        // it is an extra index. Its feed is nearly always silent.
         format!(
             r#"node.policy = "../enrolled.toml"
 mesh.listen = ["/ip4/127.0.0.1/udp/0/quic-v1", "/ip4/127.0.0.1/tcp/0"]
@@ -75,6 +90,10 @@ mesh.bootstrap = [{bootstrap}]
 build.cache_dir = "{}"
 source.git_mirrors = ["{mirror}"]
 watch.every_seconds = {POLL_SECONDS}
+watch.network_registries = ["pypi"]
+watch.network_in_private = true
+watch.silence_seconds = 0
+watch.pypi.changelog_url = "{changelog}"
 "#,
             path(&self.dir.with_file_name("cache"))
         )

@@ -36,7 +36,12 @@ pub fn program(name: &str) -> anyhow::Result<PathBuf> {
 
 /// Runs a program until it ends, and returns its output. An exit code other than 0 is an error.
 pub async fn run(name: &str, args: &[&str]) -> anyhow::Result<String> {
-    let output = command(&[], name)?.args(args).output().await.with_context(|| format!("running {name}"))?;
+    run_under(&[], name, args).await
+}
+
+/// Like [`run`], but through another command, such as `env`.
+pub async fn run_under(prefix: &[&str], name: &str, args: &[&str]) -> anyhow::Result<String> {
+    let output = command(prefix, name)?.args(args).output().await.with_context(|| format!("running {name}"))?;
     if !output.status.success() {
         let printed = [output.stderr, output.stdout].concat();
         bail!("`{name} {}` failed: {}", args.join(" "), String::from_utf8_lossy(&printed).trim());

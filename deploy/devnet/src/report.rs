@@ -87,15 +87,24 @@ pub(crate) async fn until_all_have_answered(network: &Network, cases: &[Case]) -
 
 /// Waits until the coordinator lists the case among its alerts.
 pub(crate) async fn until_alert(network: &Network, case: &Case) -> anyhow::Result<()> {
-    let (started, client) = (Instant::now(), client()?);
-    while started.elapsed() < VERDICTS_WITHIN {
+    let client = client()?;
+    let is_listed = async || {
         let alerts = get(&client, &format!("{}/api/v1/verdicts?attention=true", network.address)).await?.unwrap_or_default();
-        if alerts["verdicts"].as_array().into_iter().flatten().any(|alert| alert["digest"] == json!(case.digest)) {
-            return Ok(());
+        Ok(alerts["verdicts"].as_array().into_iter().flatten().any(|alert| alert["digest"] == json!(case.digest)))
+    };
+    until(&format!("no alert about {}", case.file), is_listed).await
+}
+
+/// Waits until a condition holds. `failure` says what is wrong if it never does.
+pub(crate) async fn until(failure: &str, holds: impl AsyncFn() -> anyhow::Result<bool>) -> anyhow::Result<()> {
+    let started = Instant::now();
+    while !holds().await? {
+        if started.elapsed() > VERDICTS_WITHIN {
+            bail!("{failure} after {} s: the log files in the demo's directory show why", VERDICTS_WITHIN.as_secs());
         }
         tokio::time::sleep(ASK_EVERY).await;
     }
-    bail!("no alert about {} after {} s: the log files in the demo's directory show why", case.file, VERDICTS_WITHIN.as_secs())
+    Ok(())
 }
 
 /// Opens the drill, and waits until `quorate log monitor` names the operators that agreed with it. The monitor reads only the log.
@@ -279,6 +288,7 @@ impl Row {
             Expected::FromTag => self.results.iter().all(is_from_tag),
             Expected::Held => self.results.iter().all(|result| is_from_tag(result) && has_install_script(result)),
             Expected::Hijacked => self.results.iter().all(misses_commit),
+            Expected::Generated { member } => self.names(member) && self.verdict["agree"] == 0 && self.results.iter().all(is_from_tag),
             Expected::Backdoor { member } => self.names(member) && self.dissenter() == self.liar,
         }
     }
@@ -305,6 +315,7 @@ impl Row {
             }
             _ if self.is_skipped() && self.is_as_expected() => format!("SKIPPED: {}", self.waits_for.as_deref().unwrap_or_default()),
             (Expected::FromTag, _) if self.is_as_expected() => "rebuilt from its git tag".to_owned(),
+            (Expected::Generated { member }, _) if self.is_as_expected() => format!("{member} is not what its git tag generates"),
             (Expected::Held, _) if self.is_as_expected() => {
                 "matches its git tag, but is the first release with an install script".to_owned()
             }
@@ -344,12 +355,12 @@ fn result_of(item: &Value) -> Option<RebuildResult> {
     Some(Statement::<RebuildResult>::parse(envelope.payload()).ok()?.predicate)
 }
 
-fn client() -> reqwest::Result<reqwest::Client> {
+pub(crate) fn client() -> reqwest::Result<reqwest::Client> {
     reqwest::Client::builder().timeout(Duration::from_secs(10)).build()
 }
 
 /// Reads a JSON answer. Returns `None` for status 404.
-async fn get(client: &reqwest::Client, url: &str) -> anyhow::Result<Option<Value>> {
+pub(crate) async fn get(client: &reqwest::Client, url: &str) -> anyhow::Result<Option<Value>> {
     let answer = client.get(url).send().await.with_context(|| format!("requesting {url}"))?;
     if answer.status() == reqwest::StatusCode::NOT_FOUND {
         return Ok(None);

@@ -3,6 +3,7 @@
 //!
 //! Every address begins with the name of a reader, so the registry can show one reader another file than the others.
 
+mod changelog;
 mod forge;
 pub mod project;
 mod registry;
@@ -26,6 +27,7 @@ pub struct Upstream {
     address: SocketAddr,
     repositories: PathBuf,
     files: Arc<Mutex<Vec<Upload>>>,
+    changelogs: Arc<Mutex<changelog::Changelogs>>,
     is_busy: Arc<AtomicBool>,
 }
 
@@ -63,8 +65,8 @@ impl Upstream {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).context("opening a port for the local registry")?;
         listener.set_nonblocking(true)?;
         let (address, repositories) = (listener.local_addr()?, repositories.to_owned());
-        let upstream = Self { address, repositories, files: Arc::default(), is_busy: Arc::default() };
-        let routes = registry::routes().merge(forge::routes()).with_state(upstream.clone());
+        let upstream = Self { address, repositories, files: Arc::default(), changelogs: Arc::default(), is_busy: Arc::default() };
+        let routes = registry::routes().merge(changelog::routes()).merge(forge::routes()).with_state(upstream.clone());
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         std::thread::spawn(move || runtime.block_on(async { axum::serve(tokio::net::TcpListener::from_std(listener)?, routes).await }));
         Ok(upstream)
