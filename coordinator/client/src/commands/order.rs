@@ -9,6 +9,7 @@ use std::path::PathBuf;
 use anyhow::{Context as _, bail};
 use clap::Subcommand;
 use quorate_audit::Moment;
+use quorate_projects::settings::{Company, ProjectState, withheld};
 use quorate_proto::order::way::Way;
 use quorate_proto::order::{Order, PACKAGES_MAX, VerifiedOrder};
 use quorate_proto::{ArtifactId, Digest, PackageType, Purl, Timestamp};
@@ -152,6 +153,12 @@ impl New {
         releases.retain(|release| seen.insert(release.to_string()));
         if !elsewhere.is_empty() {
             notes.push(format!("{} of other registries left out, because nodes use their own", count(elsewhere.len(), "release")));
+        }
+        let mut private = Company::read(ProjectState::WorkingTree)?.private;
+        withheld::add(&mut private, [])?;
+        let kept: Vec<_> = releases.extract_if(.., |release| private.covers(release)).map(|release| plain(&release.path())).collect();
+        if !kept.is_empty() {
+            notes.push(format!("left out, because [[private]] lists them and everybody can read a request: {}", kept.join(", ")));
         }
         if releases.is_empty() {
             notes.insert(0, "there is nothing to rebuild".to_owned());
