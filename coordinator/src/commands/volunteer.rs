@@ -78,10 +78,15 @@ pub fn run(Arguments { command, location }: &Arguments) -> anyhow::Result<()> {
         Command::List => list(&mut out, &state, policy().ok().as_ref(), now)?,
         Command::Show { volunteer } => show(&mut out, &find(&state, volunteer)?, policy().ok().as_ref(), now)?,
         Command::Promote { volunteer } => {
-            let Volunteer { name, operator, .. } = find(&state, volunteer)?;
+            let Volunteer { name, operator, report, .. } = find(&state, volunteer)?;
             let longer = enrol(&in_force, &policy()?, &name, operator)?;
             writeln!(out, "promoted `{name}` ({operator}): new releases need {} of {} operators", longer.threshold(), longer.size())?;
-            say!("Its node begins to vote within a minute. `quorate-coordinator remove {name}` makes it a volunteer again.");
+            if report.is_some_and(|report| report.is_recent(now) && report.state.stopped.is_none()) {
+                say!("Its node begins to vote within a minute.");
+            } else {
+                say!("warning: its node is not working now, but it counts towards the majority: `/readyz` says whether a quorum is left");
+            }
+            say!("`quorate-coordinator remove {name}` makes it a volunteer again.");
         }
         Command::Remove { volunteer } => {
             let Volunteer { name, operator, .. } = find(&state, volunteer)?;

@@ -112,13 +112,11 @@ fn change(arguments: &Arguments, config: &Config, key: &SecretKey, state: &State
             let all = wanted.union(&held.packages).count();
             ensure!(all <= WATCHED_MAX, "the list would have {all} entries, and the limit is {WATCHED_MAX}: nothing was changed");
             editor.add(wanted).context("nothing was changed")?;
-            report("added", list.packages.difference(&held.packages));
         }
         Command::Remove { unwanted } => {
             let unwanted = entries::named(unwanted, &arguments.mirror, arguments.actions, entries::Purpose::Remove)?;
             list.packages.retain(|package| !unwanted.contains(package) && !unwanted.contains(&package.without_version()));
             ensure!(list != held, "the list has none of these: `quorate-coordinator watch list` prints it");
-            report("removed", held.packages.difference(&list.packages));
         }
         Command::Follow { kind, address } => editor.follow(*kind, address.as_ref())?,
         Command::Unfollow { kind } => editor.unfollow(*kind)?,
@@ -127,9 +125,11 @@ fn change(arguments: &Arguments, config: &Config, key: &SecretKey, state: &State
     }
     let (all, pinned) = (list.packages.len(), list.packages.iter().filter(|package| package.version().is_some()).count());
     let followed = list.registries.iter().map(|kind| kind.as_str()).collect::<Vec<_>>().join(", ");
-    if list != held && !stored.replace(list)? {
+    if list != held && !stored.replace(list.clone())? {
         return Ok(false);
     }
+    report("added", list.packages.difference(&held.packages));
+    report("removed", held.packages.difference(&list.packages));
     println!("the network watches {}, and rebuilds {}", count(all - pinned, "package"), count(pinned, "pinned release"));
     if !followed.is_empty() {
         println!("it follows all of {followed}");

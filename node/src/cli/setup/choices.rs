@@ -83,7 +83,7 @@ fn checked_name(name: &str) -> anyhow::Result<String> {
     Ok(name.to_owned())
 }
 
-/// Asks a question until `parse` accepts the answer, or the input ends. An empty answer is `None`.
+/// Asks a question until `parse` accepts the answer. An empty answer is `None`, but the end of the input is no answer.
 pub(super) fn ask<T>(question: &str, parse: impl Fn(Option<&str>) -> anyhow::Result<T>) -> anyhow::Result<T> {
     ask_from(io::stdin().lock(), question, parse)
 }
@@ -92,10 +92,10 @@ fn ask_from<T>(mut input: impl BufRead, question: &str, parse: impl Fn(Option<&s
     loop {
         eprint!("{question} ");
         let mut answer = String::new();
-        let has_ended = input.read_line(&mut answer).context("reading the answer")? == 0;
+        ensure!(input.read_line(&mut answer).context("reading the answer")? > 0, "the input has ended without an answer");
         match parse(Some(answer.trim()).filter(|answer| !answer.is_empty())) {
-            Err(error) if !has_ended => eprintln!("{error:#}"),
-            result => return result,
+            Ok(value) => return Ok(value),
+            Err(error) => eprintln!("{error:#}"),
         }
     }
 }
@@ -121,9 +121,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_wrong_answer_repeats_the_question_until_the_input_ends() {
+    fn a_wrong_answer_repeats_the_question_and_the_end_of_the_input_is_no_consent() {
         let name = |typed: &str| ask_from(typed.as_bytes(), "Name:", |name| checked_name(name.unwrap_or_default())).ok();
         assert_eq!(name("two words\n\n acme \nother\n").as_deref(), Some("acme"));
-        assert_eq!(name("two words\n"), None);
+        assert!(ask_from(io::empty(), "Agree?", |_| Ok(true)).is_err());
     }
 }

@@ -26,7 +26,7 @@ pub(super) struct Sorted {
     pub(super) followed: Vec<VerifiedOrder>,
     /// The releases of followed requests that may be private, each as its request and its place in that.
     pub(super) left_out: BTreeSet<(Digest, usize)>,
-    /// The other requests, each with the reason.
+    /// The requests that the node does not follow completely, each with the reason.
     pub(super) declined: BTreeMap<Digest, String>,
 }
 
@@ -60,6 +60,10 @@ impl Signers {
         for order in orders.into_iter().filter(|order| signers.contains(&order.order().signer)) {
             match self.private_places(order.order()).await {
                 Ok(places) => {
+                    if !places.is_empty() {
+                        let reason = format!("it builds all but {} of the releases, which may be private on this node", places.len());
+                        sorted.declined.insert(order.digest(), reason);
+                    }
                     sorted.left_out.extend(places.into_iter().map(|place| (order.digest(), place)));
                     sorted.followed.push(order);
                 }
