@@ -1,18 +1,19 @@
 //! Reads what the network knows about a release, from rebuilds and from comparisons, and decides about it.
 
+use std::cmp::Ordering;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use quorate_proto::declaration::{Declaration, VerifiedDeclaration};
 use quorate_proto::verified::VerifiedStatement;
-use quorate_proto::version::list_order;
+use quorate_proto::version::{VersionOrder, list_order};
 use quorate_proto::{ArtifactId, Purl, Timestamp};
 use quorate_report::advice::Decision;
 use quorate_tally::advisories::Advisories;
 use quorate_tally::conclusion::Conclusion;
 use quorate_tally::cooldown::{CooldownFacts, KnownFiles};
 use quorate_tally::file_comparisons::FileComparisons;
-use quorate_tally::passage::{Basis, ReleasePassage, decide_release};
+use quorate_tally::passage::{Basis, Clause, ReleasePassage, decide_release};
 use quorate_tally::{Flag, Policy};
 
 use super::answer::newest_results;
@@ -37,6 +38,7 @@ pub(crate) struct ReleaseReader<'r> {
 pub(crate) struct Versions {
     /// The newest is first.
     pub(crate) releases: Vec<Purl>,
+    order: Option<VersionOrder>,
     /// Whether some are missing. The store does not sort versions, so the newest may be among them.
     pub(crate) is_truncated: bool,
 }
@@ -83,7 +85,7 @@ impl<'r> ReleaseReader<'r> {
         let by_version: BTreeMap<_, _> = releases.into_iter().map(|release| (version(&release).to_owned(), release)).collect();
         let mut releases: Vec<_> = by_version.into_values().collect();
         releases.sort_by(|one, other| list_order(package.version_order(), version(other), version(one)));
-        Ok(Versions { releases, is_truncated })
+        Ok(Versions { releases, order: package.version_order(), is_truncated })
     }
 
     /// Reads a release, or the newest release of a package that has no version.
@@ -92,12 +94,14 @@ impl<'r> ReleaseReader<'r> {
     }
 
     /// Reads the newest release about which evidence counts. Returns `None` if the list may lack the newest, or if that still waits for
-    /// its first verdict, because an older release must not speak for it.
+    /// its first verdict, because an older release must not speak for it. Like an installer, this prefers releases to pre-releases.
     pub(crate) fn newest_of(&self, versions: &Versions) -> Result<Option<Release>, StoreError> {
         if versions.is_truncated {
             return Ok(None);
         }
-        for release in &versions.releases {
+        let (early, usual): (Vec<_>, Vec<_>) =
+            versions.releases.iter().partition(|release| is_prerelease(versions.order, version(release)));
+        for release in usual.into_iter().chain(early) {
             let (release, is_complete) = self.read_counted(release)?;
             if release.is_some() || !is_complete {
                 return Ok(release);
@@ -153,6 +157,13 @@ fn version(release: &Purl) -> &str {
     release.version().unwrap_or_default()
 }
 
+/// In every ecosystem, a pre-release such as `2.0rc1` comes before the numbers with which it begins. A version that the ecosystem's
+/// order cannot read counts as a release.
+fn is_prerelease(order: Option<VersionOrder>, version: &str) -> bool {
+    let numbers = version.split(|c: char| !c.is_ascii_digit() && !"v.".contains(c)).next().unwrap_or_default();
+    order.and_then(|order| order.compare(version, numbers.trim_end_matches('.'))) == Some(Ordering::Less)
+}
+
 impl RebuiltFile {
     pub(crate) fn artifact(&self) -> &ArtifactId {
         &self.view.verdict.artifact
@@ -168,6 +179,11 @@ impl Release {
     /// Returns whether it passes, and a quorum has rebuilt all of its files.
     pub(crate) fn is_verified(&self) -> bool {
         self.decision() == Decision::Pass && self.answer.basis == Basis::Verified
+    }
+
+    /// Returns whether its maintainer can improve the decision. A verified release without a risk signal only waits for its cooldown.
+    pub(crate) fn needs_maintainer(&self) -> bool {
+        self.answer.basis != Basis::Verified || self.answer.passage.clause == Clause::Departure
     }
 
     /// Returns whether a quorum, or an advisory, has flagged it.
@@ -204,5 +220,25 @@ impl Release {
     pub(crate) fn attestations(&self) -> usize {
         let of_rebuilds = self.rebuilt.iter().map(|file| file.results.len());
         of_rebuilds.chain(self.compared.iter().map(|file| file.comparisons.len())).sum()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_pre_release_is_recognised_in_each_ecosystem() {
+        for (kind, early, usual) in [
+            ("npm", ["3.0.0-beta.1", "1.0.0-0"], ["3.0.0", "1.0.0+build"]),
+            ("pypi", ["2.0rc1", "2.0.dev1"], ["2.0.post1", "1!2.0"]),
+            ("cargo", ["1.0.0-alpha", "0.1.0-rc.1"], ["0.1.0", "0.11.0+wasi"]),
+            ("golang/go.example", ["v1.2.3-rc.1", "v0.0.0-20200101000000-abcdefabcdef"], ["v1.2.3", "v2.0.0+incompatible"]),
+            ("maven/org.example", ["1.0-rc1", "2.0-beta-1"], ["33.0-jre", "5.4.Final"]),
+            ("deb/debian", ["1.0~rc1-1", "2~git1"], ["1.0-1", "1:2.0-1+deb12u1"]),
+        ] {
+            let order = format!("pkg:{kind}/a").parse::<Purl>().ok().and_then(|package| package.version_order());
+            assert_eq!([early, usual].map(|all| all.map(|version| is_prerelease(order, version))), [[true; 2], [false; 2]], "{kind}");
+        }
     }
 }

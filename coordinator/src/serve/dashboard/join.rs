@@ -82,7 +82,7 @@ pub(super) fn render(owner: &Owner, policy: Option<&Policy>) -> Html {
         @if policy.is_some() {
             section aria-labelledby="use" class="advice" {
                 h2 id="use" { "Check your project against this network" }
-                pre tabindex="0" { code { "export QUORATE_SERVER=" (address) "\nquorate trust init\nquorate scan" } }
+                pre tabindex="0" { code { "cargo install --locked --path coordinator/client\nexport QUORATE_SERVER=" (address) "\nquorate trust init\nquorate scan" } }
             }
         }
     }
@@ -96,7 +96,7 @@ fn rules(policy: &Policy, list: &WatchList) -> Html {
             ul {
                 li { "A verdict needs " (policy.threshold()) " of " (policy.size()) " operators with the same result. " a href="/api/v1/policy" { "The whole policy" } }
                 li { "Every operator rebuilds the new releases on the watch list. Its number of entries is " (words::number(list.packages.len() as u64)) "." }
-                @if registries.is_empty() { li { "The network follows no whole registry, so volunteers have nothing to sample yet." } } @else {
+                @if registries.is_empty() { li { "The network follows no whole registry, so volunteers can only repeat the watch list." } } @else {
                     li { "Operators and volunteers also sample the new releases of " (registries.join(", ")) "." }
                 }
                 li { "A publisher has " (policy.grace().as_secs() / 60) " minutes to push a release's commit before its absence raises an alert." }

@@ -16,11 +16,11 @@ pub(super) fn advice(release: &Purl, owner: &Owner) -> Html {
             h2 id="maintainers" { "If you maintain this package" }
             p { "If you did not publish this release, revoke your registry tokens and tell the registry. If you did, you can get it verified:" }
             ol {
-                li { strong { "Push the tag." } " Nodes keep looking for the release's commit in the package's repository, and check it when it appears." }
+                li { strong { "Push the tag." } " If the release has no commit in the package's repository, nodes keep looking for one, and check it when it appears." }
                 @if let Some(recipe) = recipe { li {
-                    strong { "Commit a recipe" } " for your next release if nodes cannot infer its build. Run this command in your repository. "
+                    strong { "Commit a recipe" } " for your next release if nodes cannot infer its build. Run this command in your repository, on the files that you would upload. "
                     "It shows what differs, and prints a recipe that you can correct and commit as " code { (recipe) } ":"
-                    pre tabindex="0" { code { "quorate publish check" } }
+                    pre tabindex="0" { code { "quorate publish check FILE" } }
                 } }
                 li { strong { "Ask for an approval" } " if a difference or a risk signal is intended. " (owner.contact()) }
             }

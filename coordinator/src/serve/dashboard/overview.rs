@@ -145,10 +145,10 @@ fn row(release: &Release) -> Html {
 
 fn watch_list(list: &ListSurvey) -> Html {
     let others = [
-        ("pass without a full rebuild", list.passed),
-        ("are held", list.held),
-        ("fail", list.failed),
-        ("have no result yet", list.unknown()),
+        ("passed without a full rebuild", list.passed),
+        ("on hold", list.held),
+        ("failed", list.failed),
+        ("without a result yet", list.unknown()),
     ];
     html! {
         @if list.entries == 0 { p { "The watch list is empty." } } @else {

@@ -32,15 +32,15 @@ pub(super) struct Package {
     pub asked: Purl,
     /// The release that was asked for, or else the newest ones.
     timeline: Vec<Release>,
-    /// Whether the timeline begins with the release that was asked for, or else with the newest.
-    has_subject: bool,
+    /// The place in the timeline of the release that was asked for, or else of the newest. Only pre-releases come before that.
+    subject: Option<usize>,
     /// The other known releases, the newest first.
     others: Vec<Purl>,
     is_truncated: bool,
     /// Whether the log names no release, not even one of a canary test.
     is_unlogged: bool,
     advised: Advised,
-    /// The change to review in the first release of the timeline.
+    /// The change to review in that release.
     change: Html,
     builds: Option<BuiltWith>,
 }
@@ -50,26 +50,40 @@ impl Package {
         let reader = ReleaseReader::new(store, policy, now);
         let versions = reader.versions_of(&asked)?;
         let (is_truncated, is_unlogged) = (versions.is_truncated, versions.releases.is_empty());
-        let subject = if asked.version().is_some() { reader.read(&asked)? } else { reader.newest_of(&versions)? };
-        let (has_subject, shown) = (subject.is_some(), subject.as_ref().map_or(&asked, |release| &release.package).clone());
-        let (mut timeline, mut others) = (Vec::from_iter(subject), Vec::new());
-        for release in versions.releases.into_iter().filter(|release| release.version() != shown.version()) {
+        let mut unplaced = if asked.version().is_some() { reader.read(&asked)? } else { reader.newest_of(&versions)? };
+        let shown = unplaced.as_ref().map_or(&asked, |release| &release.package).clone();
+        let (mut timeline, mut others) = (Vec::<Release>::new(), Vec::new());
+        for release in versions.releases {
             let has_room = timeline.len() < RELEASES_SHOWN && timeline.iter().map(Release::attestations).sum::<usize>() < ATTESTATIONS_READ;
-            if asked.version().is_none() && has_room { timeline.extend(reader.read(&release)?) } else { others.push(release) }
+            if release.version() == shown.version() {
+                timeline.extend(unplaced.take());
+            } else if asked.version().is_none() && has_room {
+                timeline.extend(reader.read(&release)?);
+            } else {
+                others.push(release);
+            }
         }
+        // A truncated list may lack the release that was asked for.
+        timeline.extend(unplaced);
+        let subject = timeline.iter().position(|release| release.package == shown);
+        let first = subject.map(|at| &timeline[at]);
         let advised = Advised::about(store, policy, |one| one.concerns(&asked));
-        let builds = match timeline.first().and_then(Release::worst_rebuilt) {
+        let builds = match first.and_then(Release::worst_rebuilt) {
             _ if !advised.is_empty() => BuiltWith::of_package(store, &asked)?,
             Some(file) if asked.version().is_some() => BuiltWith::of_verdict(store, &file.view.verdict)?,
             _ => None,
         };
-        let change = timeline.first().filter(|_| has_subject).map_or_else(|| Ok(html! {}), |first| review::render(store, first))?;
-        Ok(Self { asked, timeline, has_subject, others, is_truncated, is_unlogged, advised, change, builds })
+        let change = first.map_or_else(|| Ok(html! {}), |first| review::render(store, first))?;
+        Ok(Self { asked, timeline, subject, others, is_truncated, is_unlogged, advised, change, builds })
     }
 
     /// Returns whether an operator has checked any release.
     pub(super) fn has_releases(&self) -> bool {
         !self.others.is_empty() || self.timeline.iter().any(|release| release.answer.file.is_some())
+    }
+
+    fn subject(&self) -> Option<&Release> {
+        self.timeline.get(self.subject?)
     }
 
     pub(super) fn is_unknown(&self) -> bool {
@@ -86,7 +100,7 @@ impl Package {
             return self.advised.page(&self.title(), self.builds.as_ref());
         }
         let ((name, version), all) = (words::package(&self.asked), self.asked.without_version());
-        let first = self.timeline.first().filter(|_| self.has_subject);
+        let first = self.subject();
         html! {
             nav class="crumbs" aria-label="Where you are" {
                 a href="/" { "Overview" } " / "
@@ -103,7 +117,7 @@ impl Package {
             @if let Some(release) = first.filter(|_| !version.is_empty()) { (files(release)) (comparisons::render(&release.compared)) }
             (self.other_releases())
             (inputs::built_with(self.builds.as_ref()))
-            @if let Some(release) = first.filter(|release| !release.is_verified() && self.advised.is_empty()) {
+            @if let Some(release) = first.filter(|release| release.needs_maintainer() && self.advised.is_empty()) {
                 (maintainers::advice(&release.package, owner))
             }
             (badge::section(&all, first.filter(|_| version.is_empty()), owner))
@@ -118,7 +132,7 @@ impl Package {
 
     /// Renders the decision about the release that was asked for, or else about the newest one.
     fn banner(&self) -> Html {
-        let Some((first, older)) = self.timeline.split_first().filter(|_| self.has_subject) else {
+        let Some(first) = self.subject() else {
             return html! {
                 section class="banner d-hold" aria-label="Decision" {
                     @if self.asked.version().is_some() && !self.others.is_empty() {
@@ -127,12 +141,12 @@ impl Package {
                         p class="meaning" { "This package has too many releases to tell which is the newest. Search for its name with a version." }
                     } @else if self.timeline.is_empty() {
                         p class="meaning" { "There is no verdict on it yet. Canary tests are not counted." }
-                    } @else { p class="meaning" { "The newest release has no verdict yet. The releases below are older." } }
+                    } @else { p class="meaning" { "The newest release has no verdict yet. Other releases are listed below." } }
                 }
             };
         };
         let which = if self.asked.version().is_some() { "Release" } else { "Newest release:" };
-        let flagged = older.iter().filter(|release| release.is_flagged()).count();
+        let flagged = self.timeline.iter().filter(|release| release.is_flagged() && release.package != first.package).count();
         html! {
             (release::banner(first, &format!("{which} {}", words::package(&first.package).1)))
             @if self.asked.version().is_none() { p class="quiet" { "If the registry has a newer release, no operator has checked that yet." } }

@@ -33,7 +33,7 @@ pub(super) fn reason(release: &Release) -> String {
         (Basis::Compared, _, Some(verdict)) if verdict.state == Some(ComparisonAnswer::Checked) => {
             format!("A quorum has found all code of {file} in its commit, without a rebuild")
         }
-        (Basis::Compared, ..) => format!("{file} has code that only a rebuild could confirm, and no quorum has rebuilt it"),
+        (Basis::Compared, ..) => format!("{file} has code that its commit does not confirm, and no quorum of rebuilds has matched it"),
         (Basis::NoQuorum, ..) | (_, None, _) => format!("Too few operators have checked {file} yet"),
         (_, Some(rebuilt), _) => words::headline(&rebuilt.view.verdict),
     };

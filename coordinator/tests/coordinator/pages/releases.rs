@@ -87,6 +87,13 @@ async fn a_package_begins_with_its_newest_release_although_only_an_older_one_was
     scene.compare(3, &new, CodeStatus::Unexplained).await;
     let page = scene.page("/package/pkg:pypi/shop").await;
     assert!(page.contains("Newest release: 1.10") && decisions(&page) == ["fail", "fail", "pass"], "{page}");
+
+    // An installer passes over a pre-release, so an honest one must not hide the hijack.
+    let early = artifact("shop", "2.0rc1", "2.0rc1");
+    scene.say(3, &early, &identical(&early), None).await;
+    let page = scene.page("/package/pkg:pypi/shop").await;
+    assert!(page.contains("Newest release: 1.10") && decisions(&page) == ["fail", "pass", "fail", "pass"], "{page}");
+    assert!(text(&scene.running, "/badge/pkg:pypi/shop").await.contains(">1.10 fail<"));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -121,14 +128,14 @@ async fn the_front_page_counts_the_watch_list_and_the_operators_that_work() {
         assert_eq!(post(&scene.running, "reports", report(node, |report| report.state.stopped = stopped.map(str::to_owned))).await.0, 200);
     }
 
-    scene.shows("/", "<strong>1</strong> fail").await;
+    scene.shows("/", "<strong>1</strong> failed").await;
     let page = scene.page("/").await;
     for words in [
         "20.0%",
         "verified 1 of 5 entries",
-        "<strong>1</strong> pass without a full rebuild",
-        "<strong>1</strong> are held",
-        "<strong>1</strong> have no result yet",
+        "<strong>1</strong> passed without a full rebuild",
+        "<strong>1</strong> on hold",
+        "<strong>1</strong> without a result yet",
         "<strong>5 s</strong> until compared",
         // The last three send no reports, but have signed something.
         "4 of 5 operators",
