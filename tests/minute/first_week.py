@@ -4,10 +4,11 @@ Each measurement has a network of its own, whose list has 20,000 npm entries.
 
 - `listed`: some entries are pinned releases that need a build. The others name no repository, so their comparison decides. A payload in
   generated code is uploaded for a listed package while this backlog waits.
+- `untagged`: the same, but the release has no tag and no commit. Its alert waits for the grace period, in which its publisher may push them.
 - `volunteer`: the registry lacks the listed packages, so there is no backlog, behind which a volunteer's call would wait. The payload is
   uploaded for an unlisted package before the voters follow the whole registry, so that only the volunteer sees it.
 
-It fails if an alert does not come, if the first one comes after the backlog, or if an honest release raises one.
+It fails if an alert does not come, if that about a tagged release comes after the backlog, or if an honest release raises one.
 """
 
 from __future__ import annotations
@@ -20,7 +21,9 @@ import sys
 import tarfile
 import tempfile
 import time
+from collections.abc import Callable
 from contextlib import ExitStack
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -31,6 +34,7 @@ from world import DAY, Upload, World, tarball
 VOTERS = ("alpha", "bravo", "charlie")
 LIST_LENGTH = 20_000
 BACKLOG_BUILDS = 40
+TAGGED, UNTAGGED = VERSIONS[-1][0], "1.3.1"
 # An alert may wait for the commitments of other operators and for the grace period.
 ALERT_SECONDS_MAX = 3600
 
@@ -47,15 +51,16 @@ def generated(world: World, name: str) -> Package:
     return create(world, name, {"module0.js": f"exports.name = '{name}';\n"}, is_generated=True)
 
 
-def upload_hijack(world: World, package: Package) -> float:
-    """Uploads the newest release, which has its tag, with one more line in a generated file."""
+def upload_hijack(world: World, package: Package, version: str = TAGGED) -> float:
+    """Uploads the newest release under a version, with one more line in a generated file."""
     files = {}
     with tarfile.open(fileobj=io.BytesIO(package.newest)) as archive:
         for member in archive:
             if content := archive.extractfile(member):
                 files[member.name.removeprefix("package/")] = content.read().decode()
     files["dist/module0.js"] += "exports.change0 = exports.name + exports.change1;\n"
-    world.publish(package.name, Upload(VERSIONS[-1][0], time.time(), tarball(files)))
+    files["package.json"] = files["package.json"].replace(TAGGED, version)
+    world.publish(package.name, Upload(version, time.time(), tarball(files)))
     return time.time()
 
 
@@ -77,7 +82,7 @@ def start_voters(network: Network, world: World, entries: list[str]) -> list[str
     return others
 
 
-def of_listed(network: Network, world: World) -> bool:
+def of_listed(network: Network, world: World, version: str = TAGGED) -> bool:
     listed = generated(world, "listed")
     backlog = [f"{generated(world, f'old-{number}').name}@{VERSIONS[-2][0]}" for number in range(BACKLOG_BUILDS)]
     for name in start_voters(network, world, ["listed", *backlog]):
@@ -86,9 +91,10 @@ def of_listed(network: Network, world: World) -> bool:
     network.owner("watch", "add", str(network.folder / "list.txt"))
     wait("the first verdict of the backlog", lambda: any(map(network.is_confirmed, backlog)))
 
-    began = upload_hijack(world, listed)
+    began = upload_hijack(world, listed, version)
     goals = [report("seconds from the upload of a listed hijack to its alert", await_alert(world, "listed") - began, ALERT_SECONDS_MAX)]
-    goals.append(report(f"of {len(backlog)} old releases were verified by then", sum(map(network.is_confirmed, backlog)), len(backlog) - 1))
+    if version == TAGGED:
+        goals.append(report(f"of {len(backlog)} old releases were verified by then", sum(map(network.is_confirmed, backlog)), len(backlog) - 1))
     goals.append(report("alerts about honest releases", sum("listed@" not in str(sent["data"]) for _, sent in world.messages), 0))
     return all(goals)
 
@@ -116,7 +122,7 @@ def by_volunteer(network: Network, world: World) -> bool:
     return report("seconds from the upload of a hijack that only the volunteer sees to its alert", seconds, ALERT_SECONDS_MAX)
 
 
-MEASUREMENTS = {"listed": of_listed, "volunteer": by_volunteer}
+MEASUREMENTS: dict[str, Callable[[Network, World], bool]] = {"listed": of_listed, "untagged": partial(of_listed, version=UNTAGGED), "volunteer": by_volunteer}
 
 
 def measure(name: str, programs: Path) -> bool:

@@ -167,7 +167,7 @@ async fn through(connection: &mut Connection) -> Duration {
 /// Opens each kind of page several times.
 pub(crate) async fn pages(connection: &mut Connection, groups: usize) {
     let file = published(LARGE_ONE_IN / 2, 0);
-    let package = file.slot.package.without_version();
+    let (package, ordinary) = (file.slot.package.without_version(), published(0, 0).slot.package.without_version());
     for path in [
         "/".to_owned(),
         "/verdicts".to_owned(),
@@ -175,6 +175,8 @@ pub(crate) async fn pages(connection: &mut Connection, groups: usize) {
         "/join".to_owned(),
         "/coverage".to_owned(),
         format!("/badge/{package}"),
+        format!("/badge/{ordinary}"),
+        format!("/package/{ordinary}"),
         "/incidents".to_owned(),
         "/registries".to_owned(),
         "/operators".to_owned(),

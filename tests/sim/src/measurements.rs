@@ -67,7 +67,9 @@ impl fmt::Display for Measurements {
                 }
             };
             let at = |per_mille| self.quantile(name, per_mille).unwrap_or_default();
-            writeln!(f, "  {name}: p50 {}{unit}, p99 {}{unit}, max {}{unit} (n = {})", at(500), at(990), at(1000), values.len())?;
+            let (count, [min, p50, p99, max]) = (values.len() as u64, [0, 500, 990, 1000].map(at));
+            let mean = values.iter().fold(0_u64, |sum, value| sum.saturating_add(*value)) / count;
+            writeln!(f, "  {name}: mean {mean}{unit}, min {min}{unit}, p50 {p50}{unit}, p99 {p99}{unit}, max {max}{unit} (n = {count})")?;
         }
         Ok(())
     }
