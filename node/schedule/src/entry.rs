@@ -146,7 +146,7 @@ impl<Id> Entry<Id> {
 
     /// Returns since when a requested or listed package has waited for its first comparison, unless that waits for a builder by design.
     pub(crate) fn listed_and_uncompared_since(&self) -> Option<Timestamp> {
-        let is_due = self.place_among_comparisons().is_some_and(|urgency| urgency != Urgency::Awaited);
+        let is_due = self.place_among_comparisons().is_some() && self.urgency_at(self.job.turn).is_some();
         (is_due && self.job.lane != Lane::Feed && self.job.pause.is_none() && self.awaits_comparison()).then_some(self.job.turn)
     }
 

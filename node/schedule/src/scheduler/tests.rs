@@ -192,3 +192,12 @@ fn a_node_is_behind_while_a_new_release_of_its_list_waits_for_over_an_hour() {
     assert_eq!(scheduler.load(at(0)).uncompared, 1);
     assert!(scheduler.next_comparison(at(3601)).is_some() && !scheduler.load(at(3601)).is_behind());
 }
+
+#[test]
+fn a_late_comparison_still_counts_while_a_builder_waits_for_it() {
+    for (age, delay_seconds) in [(60, DAY), (20 * DAY, 0)] {
+        let mut scheduler = with([job(1, Lane::Watched, age)]);
+        assert_eq!(scheduler.next_build(ONE), None);
+        assert_eq!(scheduler.load(at(DAY)).delay.as_secs().cast_signed(), delay_seconds);
+    }
+}
