@@ -149,7 +149,7 @@ impl Package {
         let flagged = self.timeline.iter().filter(|release| release.is_flagged() && release.package != first.package).count();
         html! {
             (release::banner(first, &format!("{which} {}", words::package(&first.package).1)))
-            @if self.asked.version().is_none() { p class="quiet" { "If the registry has a newer release, no operator has checked that yet." } }
+            @if self.asked.version().is_none() { p class="quiet" { "The registry may have a newer release, which no operator has checked yet." } }
             @if flagged > 0 { p class="warn" { "The list below also has " (words::counted(flagged, "flagged release")) "." } }
         }
     }
