@@ -4,7 +4,7 @@ Each measurement has a network of its own, whose list has 20,000 npm entries.
 
 - `listed`: some entries are pinned releases that need a build. The others name no repository, so their comparison decides. A payload in
   generated code is uploaded for a listed package while this backlog waits.
-- `untagged`: the same, but the release has no tag and no commit. Its alert waits for the grace period, in which its publisher may push them.
+- `untagged`: the same, but the release has no tag and no commit. Its alert waits for the grace period.
 - `volunteer`: the registry lacks the listed packages, so there is no backlog, behind which a volunteer's call would wait. The payload is
   uploaded for an unlisted package before the voters follow the whole registry, so that only the volunteer sees it.
 
@@ -94,7 +94,9 @@ def of_listed(network: Network, world: World, version: str = TAGGED) -> bool:
     began = upload_hijack(world, listed, version)
     goals = [report("seconds from the upload of a listed hijack to its alert", await_alert(world, "listed") - began, ALERT_SECONDS_MAX)]
     if version == TAGGED:
-        goals.append(report(f"of {len(backlog)} old releases were verified by then", sum(map(network.is_confirmed, backlog)), len(backlog) - 1))
+        goals.append(
+            report(f"of {len(backlog)} old releases were verified by then", sum(map(network.is_confirmed, backlog)), len(backlog) - 1)
+        )
     goals.append(report("alerts about honest releases", sum("listed@" not in str(sent["data"]) for _, sent in world.messages), 0))
     return all(goals)
 
@@ -122,7 +124,11 @@ def by_volunteer(network: Network, world: World) -> bool:
     return report("seconds from the upload of a hijack that only the volunteer sees to its alert", seconds, ALERT_SECONDS_MAX)
 
 
-MEASUREMENTS: dict[str, Callable[[Network, World], bool]] = {"listed": of_listed, "untagged": partial(of_listed, version=UNTAGGED), "volunteer": by_volunteer}
+MEASUREMENTS: dict[str, Callable[[Network, World], bool]] = {
+    "listed": of_listed,
+    "untagged": partial(of_listed, version=UNTAGGED),
+    "volunteer": by_volunteer,
+}
 
 
 def measure(name: str, programs: Path) -> bool:

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Times `quorate scan --since` on the ten real upgrades of each ecosystem in upgrades.txt.
 
-Each ecosystem begins with an empty cache, and the scan writes the report for reviewers. It fails if a scan does not pass, or misses its goal.
+Each ecosystem begins with an empty cache, and the scan writes the report for reviewers. It fails if a scan does not pass in time.
 """
 
 import argparse
