@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::path::PathBuf;
 
-use anyhow::{Context as _, bail};
+use anyhow::{Context as _, bail, ensure};
 use clap::Subcommand;
 use quorate_audit::Moment;
 use quorate_projects::settings::{Company, ProjectState, withheld};
@@ -156,6 +156,10 @@ impl New {
         }
         let mut private = Company::read(ProjectState::WorkingTree)?.private;
         withheld::add(&mut private, [])?;
+        for tool in &self.without {
+            let tool = tool.purl()?;
+            ensure!(!private.covers(&tool), "--without: [[private]] lists {}, and everybody can read a request", plain(&tool.path()));
+        }
         let kept: Vec<_> = releases.extract_if(.., |release| private.covers(release)).map(|release| plain(&release.path())).collect();
         if !kept.is_empty() {
             notes.push(format!("left out, because [[private]] lists them and everybody can read a request: {}", kept.join(", ")));

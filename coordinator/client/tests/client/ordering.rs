@@ -150,8 +150,10 @@ fn a_private_name_stays_out_of_a_request() {
     let network = network();
     network.world.file("quorate.toml", b"[[private]]\npackages = [\"npm:@corp\"]\nregistry = \"https://registry.example/npm\"\n");
     let signing = ["--key", "team.key", "--reason", "a test", "--yes"];
-    let ran = network.ask(&[&["order", "npm:@corp/hidden@1.0.0"], &signing[..]].concat());
-    assert!(ran.code == 2 && ran.stderr.contains("[[private]]"), "{}", ran.stderr);
+    for named in [&["npm:@corp/hidden@1.0.0"][..], &["click==8.1.8", "--without", "npm:@corp/hidden@1.0.0"]] {
+        let ran = network.ask(&[&["order"], named, &signing[..]].concat());
+        assert!(ran.code == 2 && ran.stderr.contains("[[private]]"), "{}", ran.stderr);
+    }
     let ran = network.ask(&[&["order", "npm:@corp/hidden@1.0.0", "click==8.1.8"], &signing[..]].concat());
     assert!(ran.code == 0 && ran.stderr.contains("can read a request: @corp/hidden"), "{}", ran.stderr);
     let status = network.ask(&["order", "status"]).stdout;
