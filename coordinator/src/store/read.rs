@@ -181,6 +181,19 @@ impl Store {
         Ok((found, false))
     }
 
+    /// Lists the releases of a package with a verdict that needs attention, the latest verdict first.
+    pub(crate) fn releases_needing_attention(&self, package: &Purl) -> Result<Vec<Purl>, StoreError> {
+        let (mut found, is_meant) = (Vec::new(), is_meant_by(package));
+        for row in self.index.scan(&rows::package_prefix(package), Order::Ascending) {
+            let (key, _) = row?;
+            if let Some(verdict) = self.verdict_row(&rows::artifact_of_package(&key)?)?.filter(VerdictRow::needs_attention) {
+                found.extend(self.artifact_in_row(&key, &is_meant)?.map(|artifact| (verdict.leaf, artifact.slot.package)));
+            }
+        }
+        found.sort_unstable();
+        Ok(found.into_iter().rev().map(|(_, release)| release).collect())
+    }
+
     /// Returns the artifact that a package's row names, unless it is not meant or has a newer name.
     fn artifact_in_row(&self, key: &[u8], is_meant: impl Fn(&ArtifactSlot) -> bool) -> Result<Option<ArtifactId>, StoreError> {
         let artifact = self.artifact(&rows::artifact_of_package(key)?)?.ok_or(IndexError::Row("package"))?;

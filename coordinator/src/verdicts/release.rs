@@ -24,6 +24,9 @@ use crate::store::{Budget, LoggedComparison, Store, StoreError, VerdictView};
 const FILES_READ_MAX: usize = 1_000;
 const RELEASES_READ_MAX: usize = 5_000;
 
+/// The most releases that need attention which are read in search of a package's newest.
+const SUSPECTS_READ_MAX: usize = 5;
+
 /// Reads releases under one policy, and decides about them as of one time.
 pub(crate) struct ReleaseReader<'r> {
     store: &'r Store,
@@ -38,7 +41,7 @@ pub(crate) struct ReleaseReader<'r> {
 pub(crate) struct Versions {
     /// The newest is first.
     pub(crate) releases: Vec<Purl>,
-    order: Option<VersionOrder>,
+    package: Purl,
     /// Whether some are missing. The store does not sort versions, so the newest may be among them.
     pub(crate) is_truncated: bool,
 }
@@ -85,7 +88,7 @@ impl<'r> ReleaseReader<'r> {
         let by_version: BTreeMap<_, _> = releases.into_iter().map(|release| (version(&release).to_owned(), release)).collect();
         let mut releases: Vec<_> = by_version.into_values().collect();
         releases.sort_by(|one, other| list_order(package.version_order(), version(other), version(one)));
-        Ok(Versions { releases, order: package.version_order(), is_truncated })
+        Ok(Versions { releases, package, is_truncated })
     }
 
     /// Reads a release, or the newest release of a package that has no version.
@@ -93,14 +96,30 @@ impl<'r> ReleaseReader<'r> {
         if package.version().is_some() { self.read(package) } else { self.newest_of(&self.versions_of(package)?) }
     }
 
-    /// Reads the newest release about which evidence counts. Returns `None` if the list may lack the newest, or if that still waits for
-    /// its first verdict, because an older release must not speak for it. Like an installer, this prefers releases to pre-releases.
+    /// Reads the release that speaks for a package. That is the highest, unless a flagged one was uploaded later, because npm installs the
+    /// latest upload whatever its version.
     pub(crate) fn newest_of(&self, versions: &Versions) -> Result<Option<Release>, StoreError> {
+        let Some(highest) = self.highest_of(versions)? else { return Ok(None) };
+        let Some(uploaded) = highest.uploaded().filter(|_| !highest.is_flagged()) else { return Ok(Some(highest)) };
+        let mut suspects = self.store.releases_needing_attention(&versions.package)?;
+        suspects.dedup();
+        for suspect in suspects.iter().take(SUSPECTS_READ_MAX) {
+            let Some(listed) = versions.releases.iter().find(|release| release.version() == suspect.version()) else { continue };
+            if let Some(later) = self.read(listed)?.filter(|release| release.is_flagged() && release.uploaded() >= Some(uploaded)) {
+                return Ok(Some(later));
+            }
+        }
+        Ok(Some(highest))
+    }
+
+    /// Reads the highest release about which evidence counts. Returns `None` if the list may lack the highest, or if that still waits for
+    /// its first verdict, because an older release must not speak for it. Like an installer, this prefers releases to pre-releases.
+    fn highest_of(&self, versions: &Versions) -> Result<Option<Release>, StoreError> {
         if versions.is_truncated {
             return Ok(None);
         }
         let (early, usual): (Vec<_>, Vec<_>) =
-            versions.releases.iter().partition(|release| is_prerelease(versions.order, version(release)));
+            versions.releases.iter().partition(|release| is_prerelease(versions.package.version_order(), version(release)));
         for release in usual.into_iter().chain(early) {
             let (release, is_complete) = self.read_counted(release)?;
             if release.is_some() || !is_complete {

@@ -32,7 +32,7 @@ pub(super) struct Package {
     pub asked: Purl,
     /// The release that was asked for, or else the newest ones.
     timeline: Vec<Release>,
-    /// The place in the timeline of the release that was asked for, or else of the newest. Only pre-releases come before that.
+    /// The place in the timeline of the release that was asked for, or else of the newest, which need not be the highest.
     subject: Option<usize>,
     /// The other known releases, the newest first.
     others: Vec<Purl>,

@@ -1,14 +1,14 @@
 //! A release has one decision on every page, whether it was compared or rebuilt, and the front page says what the network is worth.
 
-use quorate_proto::ArtifactId;
 use quorate_proto::source_comparison::CodeStatus;
 use quorate_proto::track_record::{Departure, DepartureKind, Weight};
+use quorate_proto::{ArtifactId, Timestamp};
 use quorate_tests::accounts::departing;
 use quorate_tests::compared::findings;
 
 use super::decisions::{Scene, decisions};
 use crate::comparisons::{accept, checked, signed};
-use crate::fixture::{artifact, backdoored, identical};
+use crate::fixture::{Node, artifact, backdoored, identical};
 use crate::reports::{post, report};
 use crate::shared::{command, text, until};
 
@@ -94,6 +94,27 @@ async fn a_package_begins_with_its_newest_release_although_only_an_older_one_was
     let page = scene.page("/package/pkg:pypi/shop").await;
     assert!(page.contains("Newest release: 1.10") && decisions(&page) == ["fail", "pass", "fail", "pass"], "{page}");
     assert!(text(&scene.running, "/badge/pkg:pypi/shop").await.contains(">1.10 fail<"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_flagged_release_speaks_for_its_package_if_it_was_uploaded_after_the_highest() {
+    let mut scene = Scene::start().await;
+    for (name, hijacked, is_later, shown) in
+        [("lower", "1.1", true, ">1.1 fail<"), ("early", "4.0rc1", true, ">4.0rc1 fail<"), ("mended", "1.1", false, ">3.0 pass<")]
+    {
+        let (good, bad) = (artifact(name, "3.0", name), artifact(name, hijacked, "bad"));
+        for (file, outcome, is_last) in [(&good, identical(&good), !is_later), (&bad, backdoored(&bad, None), is_later)] {
+            let days_ago = if is_last { 10 } else { 20 };
+            let uploaded = Timestamp::from_unix_seconds(scene.network.now.unix_seconds() - days_ago * 86_400);
+            let sign = |node: &mut Node| node.sign_with(file, outcome.clone(), |result| result.registry.published_at = Some(uploaded));
+            let items: Vec<_> = scene.network.nodes.iter_mut().map(sign).collect();
+            scene.running.submit(&items).await.unwrap();
+        }
+        scene.running.await_state(&good.digest, "reproduced").await;
+        scene.running.await_state(&bad.digest, "suspect").await;
+        let badge = text(&scene.running, &format!("/badge/pkg:pypi/{name}")).await;
+        assert!(badge.contains(shown), "{name}: {badge}");
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
