@@ -22,7 +22,7 @@ use crate::store::{Budget, LoggedComparison, Store, StoreError, VerdictView};
 
 /// The most rebuilt files that are read of a release, and the most rebuilt or compared releases that are listed of a package.
 const FILES_READ_MAX: usize = 1_000;
-const RELEASES_READ_MAX: usize = 5_000;
+const RELEASES_READ_MAX: usize = 1_000;
 
 /// The most releases that need attention which are read in search of a package's newest.
 const SUSPECTS_READ_MAX: usize = 5;
