@@ -114,8 +114,9 @@ struct OrderView<'a> {
 pub(crate) async fn run(session: &Session, args: &Args, format: Format, paint: Paint) -> anyhow::Result<Answer> {
     // Without new arguments there is the subcommand, which is the only one.
     let Some(new) = &args.new else { return status::run(&session.server, format, paint).await };
-    let (releases, mut notes) = new.releases(session).await?;
-    let mut signed = new.sign(&releases, session.times.clock)?;
+    let without = new.without.iter().map(Releases::purl).collect::<Result<Vec<_>, _>>()?;
+    let (releases, mut notes) = new.releases(session, &without).await?;
+    let mut signed = new.sign(&releases, without, session.times.clock)?;
     let draft = new.draft(&signed, &releases);
     if !new.yes && !agreed(&draft)? {
         let place = if new.affected.is_empty() { "" } else { ", if it stands before `--affected`" };
@@ -135,15 +136,14 @@ pub(crate) async fn run(session: &Session, args: &Args, format: Format, paint: P
 }
 
 impl New {
-    /// The releases to rebuild, each once, and notes about what is left out.
-    async fn releases(&self, session: &Session) -> anyhow::Result<(Vec<Purl>, Vec<String>)> {
+    /// The releases to rebuild, each once, and notes about what is left out. `tools` are those of `--without`.
+    async fn releases(&self, session: &Session, tools: &[Purl]) -> anyhow::Result<(Vec<Purl>, Vec<String>)> {
         let (found, mut notes) = if self.affected.is_empty() {
             (self.releases.iter().map(Releases::purl).collect::<Result<Vec<_>, _>>()?, Vec::new())
         } else {
             let question = Question::parse(&self.affected).unwrap_or_else(|error| error.exit());
             let list = search::ask(session, &question.args).await?;
             // A search for a tool also finds the tool itself, which nobody can build without it.
-            let tools: Vec<_> = self.without.iter().map(Releases::purl).collect::<Result<_, _>>()?;
             let files = list.artifacts.iter().map(|affected| file_of(&affected.artifact));
             (files.filter(|file| !tools.iter().any(|tool| tool.is_same_release(file))).collect(), list.notes())
         };
@@ -156,9 +156,8 @@ impl New {
         }
         let mut private = Company::read(ProjectState::WorkingTree)?.private;
         withheld::add(&mut private, [])?;
-        for tool in &self.without {
-            let tool = tool.purl()?;
-            ensure!(!private.covers(&tool), "--without: [[private]] lists {}, and everybody can read a request", plain(&tool.path()));
+        for tool in tools {
+            ensure!(!private.covers(tool), "--without: [[private]] lists {}, and everybody can read a request", plain(&tool.path()));
         }
         let kept: Vec<_> = releases.extract_if(.., |release| private.covers(release)).map(|release| plain(&release.path())).collect();
         if !kept.is_empty() {
@@ -172,11 +171,10 @@ impl New {
     }
 
     /// All orders are signed before the first one is sent, so that a wrong argument orders nothing.
-    fn sign(&self, releases: &[Purl], now: Timestamp) -> anyhow::Result<Vec<VerifiedOrder>> {
+    fn sign(&self, releases: &[Purl], without: Vec<Purl>, now: Timestamp) -> anyhow::Result<Vec<VerifiedOrder>> {
         let key = key::load(&self.key)?;
         let (signer, signed_at) = (key.signer_id(), now.whole_seconds());
         let until = self.until.expiry(signed_at).whole_seconds();
-        let without = self.without.iter().map(Releases::purl).collect::<Result<_, _>>()?;
         let way = Way { without, commit: self.commit.clone().map(|commit| commit.0), newest_tools: self.newest_tools };
         // All that is affected has a result already. Nodes of earlier releases do not know other ways, and must not build as usual again.
         let again = way.is_usual() && (self.again || !self.affected.is_empty());
