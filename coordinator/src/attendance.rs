@@ -79,7 +79,7 @@ impl Member {
 
     /// Returns whether one of the operator's nodes works and is `willing`. An operator without reports gets the benefit of the doubt.
     fn works(&self, now: Timestamp, willing: impl Fn(&NodeState) -> bool) -> bool {
-        let works = |report: &StoredReport| report.is_recent(now) && report.state.stopped.is_none() && willing(&report.state);
+        let works = |report: &StoredReport| report.is_working(now) && willing(&report.state);
         self.reports.iter().any(works) || self.last_logged.is_some_and(|time| now <= time.plus(LOGGED_WITHIN))
     }
 

@@ -44,6 +44,11 @@ impl StoredReport {
     pub(crate) fn is_recent(&self, now: Timestamp) -> bool {
         now <= self.received_at.plus(SILENCE_MAX)
     }
+
+    /// Returns whether the node runs, and has no reason to sign nothing.
+    pub(crate) fn is_working(&self, now: Timestamp) -> bool {
+        self.is_recent(now) && self.state.stopped.is_none()
+    }
 }
 
 /// Returns the name of an operator's document in a folder.

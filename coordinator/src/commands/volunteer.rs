@@ -81,7 +81,7 @@ pub fn run(Arguments { command, location }: &Arguments) -> anyhow::Result<()> {
             let Volunteer { name, operator, report, .. } = find(&state, volunteer)?;
             let longer = enrol(&in_force, &policy()?, &name, operator)?;
             writeln!(out, "promoted `{name}` ({operator}): new releases need {} of {} operators", longer.threshold(), longer.size())?;
-            if report.is_some_and(|report| report.is_recent(now) && report.state.stopped.is_none()) {
+            if report.is_some_and(|report| report.is_working(now)) {
                 say!("Its node begins to vote within a minute.");
             } else {
                 say!("warning: its node is not working now, but it counts towards the majority: `/readyz` says whether a quorum is left");
