@@ -19,11 +19,8 @@ const TEXT_CHARS_MAX: usize = 1_024;
 /// Files with one name or with the same first digits that are looked up. One more than the page shows.
 const FILES_MAX: usize = 51;
 
-/// Files of one package that are read to find a release. The page of a package with more files finds it too.
+/// Files that are read to find a release, or a file by its name. Beyond that, the search leads to the package's page.
 const LOOKS_MAX: usize = 1_000;
-
-/// Files that are read to find one by its name, in all packages that can have it.
-const NAMED_LOOKS_MAX: usize = 5_000;
 
 /// Names that are compared to find similar ones, for all packages that a text can mean together.
 const NAMES_MAX: usize = 50_000;
@@ -113,7 +110,7 @@ impl Search {
     }
 
     fn add_files(&mut self, store: &Store, name: &str, packages: &[Purl]) -> Result<(), StoreError> {
-        let budget = Budget::of(NAMED_LOOKS_MAX);
+        let budget = Budget::of(LOOKS_MAX);
         let named = |package: &Purl| -> Result<_, StoreError> {
             let (mut files, truncated) = store.artifacts_of(package, usize::MAX, &budget)?;
             files.retain(|file| file.slot.file.as_str().eq_ignore_ascii_case(name));
