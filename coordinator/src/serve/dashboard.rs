@@ -149,9 +149,9 @@ async fn badge(State(app): State<App>, address: Uri) -> Response {
         return failure(&app, &ApiError::not_found("the URL of a badge must end in a package URL, such as pkg:pypi/click"));
     };
     match app.read_with_policy(move |store, policy| ReleaseReader::new(store, policy, now()).newest(&package)).await {
-        Ok(release) => {
+        Ok(newest) => {
             let headers = [(header::CONTENT_TYPE, "image/svg+xml"), (header::CACHE_CONTROL, "max-age=300")];
-            (headers, [(header::CONTENT_SECURITY_POLICY, POLICY.clone())], badge::render(release.as_ref()).into_string()).into_response()
+            (headers, [(header::CONTENT_SECURITY_POLICY, POLICY.clone())], badge::render(&newest).into_string()).into_response()
         }
         Err(error) => failure(&app, &error),
     }

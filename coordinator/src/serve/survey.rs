@@ -14,7 +14,7 @@ use tokio::task::{block_in_place, yield_now};
 use crate::attendance::roll_call::RollCall;
 use crate::ingest::reloading::Reloads;
 use crate::store::{Coverage, DayCoverage, Store, StoreError};
-use crate::verdicts::release::ReleaseReader;
+use crate::verdicts::release::{Newest, ReleaseReader};
 
 /// The days in the chart.
 pub(crate) const DAYS: i64 = 30;
@@ -116,7 +116,7 @@ async fn survey(store: &Store, policy: &Policy, list: &WatchList, final_days: &m
 impl ListSurvey {
     fn add(&mut self, reader: &ReleaseReader<'_>, entry: &Purl) -> Result<(), StoreError> {
         self.entries += 1;
-        let Some(release) = reader.newest(entry)? else { return Ok(()) };
+        let Newest::Known(release) = reader.newest(entry)? else { return Ok(()) };
         match release.decision() {
             Decision::Pass if release.is_verified() => self.verified += 1,
             Decision::Pass => self.passed += 1,
@@ -124,7 +124,7 @@ impl ListSurvey {
             _ => self.held += 1,
         }
         if release.is_flagged() && self.flagged.len() < FLAGGED_MAX {
-            self.flagged.push(release.package);
+            self.flagged.push(release.package.clone());
         }
         Ok(())
     }

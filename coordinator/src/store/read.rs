@@ -181,17 +181,17 @@ impl Store {
         Ok((found, false))
     }
 
-    /// Lists the releases of a package with a verdict that needs attention, the latest verdict first.
-    pub(crate) fn releases_needing_attention(&self, package: &Purl) -> Result<Vec<Purl>, StoreError> {
+    /// Lists the files of a package with a verdict that needs attention, the latest verdict first.
+    pub(crate) fn files_needing_attention(&self, package: &Purl) -> Result<Vec<ArtifactId>, StoreError> {
         let (mut found, is_meant) = (Vec::new(), is_meant_by(package));
         for row in self.index.scan(&rows::package_prefix(package), Order::Ascending) {
             let (key, _) = row?;
             if let Some(verdict) = self.verdict_row(&rows::artifact_of_package(&key)?)?.filter(VerdictRow::needs_attention) {
-                found.extend(self.artifact_in_row(&key, &is_meant)?.map(|artifact| (verdict.leaf, artifact.slot.package)));
+                found.extend(self.artifact_in_row(&key, &is_meant)?.map(|artifact| (verdict.leaf, artifact)));
             }
         }
         found.sort_unstable();
-        Ok(found.into_iter().rev().map(|(_, release)| release).collect())
+        Ok(found.into_iter().rev().map(|(_, file)| file).collect())
     }
 
     /// Returns the artifact that a package's row names, unless it is not meant or has a newer name.

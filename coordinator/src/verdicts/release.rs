@@ -1,7 +1,7 @@
 //! Reads what the network knows about a release, from rebuilds and from comparisons, and decides about it.
 
 use std::cmp::Ordering;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use quorate_proto::declaration::{Declaration, VerifiedDeclaration};
@@ -24,8 +24,8 @@ use crate::store::{Budget, LoggedComparison, Store, StoreError, VerdictView};
 const FILES_READ_MAX: usize = 1_000;
 const RELEASES_READ_MAX: usize = 1_000;
 
-/// The most releases that need attention which are read in search of a package's newest.
-const SUSPECTS_READ_MAX: usize = 5;
+/// The most releases that are read to find out whether a flagged one was uploaded after a package's highest.
+const SUSPECTS_READ_MAX: usize = 20;
 
 /// Reads releases under one policy, and decides about them as of one time.
 pub(crate) struct ReleaseReader<'r> {
@@ -44,6 +44,15 @@ pub(crate) struct Versions {
     package: Purl,
     /// Whether some are missing. The store does not sort versions, so the newest may be among them.
     pub(crate) is_truncated: bool,
+}
+
+/// The release that speaks for a package.
+pub(crate) enum Newest {
+    Known(Arc<Release>),
+    /// No release is known, or the newest has no verdict yet.
+    Unchecked,
+    /// The package has too many releases to read, or upload times are missing.
+    Unclear,
 }
 
 /// A release with its evidence and its decision.
@@ -92,32 +101,60 @@ impl<'r> ReleaseReader<'r> {
     }
 
     /// Reads a release, or the newest release of a package that has no version.
-    pub(crate) fn newest(&self, package: &Purl) -> Result<Option<Release>, StoreError> {
-        if package.version().is_some() { self.read(package) } else { self.newest_of(&self.versions_of(package)?) }
+    pub(crate) fn newest(&self, package: &Purl) -> Result<Newest, StoreError> {
+        if package.version().is_some() { self.read(package).map(Newest::from) } else { self.newest_of(&self.versions_of(package)?) }
     }
 
     /// Reads the release that speaks for a package. That is the highest, unless a flagged one was uploaded later, because npm installs the
     /// latest upload whatever its version.
-    pub(crate) fn newest_of(&self, versions: &Versions) -> Result<Option<Release>, StoreError> {
-        let Some(highest) = self.highest_of(versions)? else { return Ok(None) };
-        let Some(uploaded) = highest.uploaded().filter(|_| !highest.is_flagged()) else { return Ok(Some(highest)) };
-        let mut suspects = self.store.releases_needing_attention(&versions.package)?;
-        suspects.dedup();
-        for suspect in suspects.iter().take(SUSPECTS_READ_MAX) {
-            let Some(listed) = versions.releases.iter().find(|release| release.version() == suspect.version()) else { continue };
-            if let Some(later) = self.read(listed)?.filter(|release| release.is_flagged() && release.uploaded() >= Some(uploaded)) {
-                return Ok(Some(later));
+    pub(crate) fn newest_of(&self, versions: &Versions) -> Result<Newest, StoreError> {
+        if versions.is_truncated {
+            return Ok(Newest::Unclear);
+        }
+        let highest = match self.highest_of(versions)? {
+            Some(highest) if !highest.is_flagged() => highest,
+            flagged_or_none => return Ok(flagged_or_none.into()),
+        };
+        let uploaded = highest.uploaded();
+        let suspects = self.suspects_of(&versions.package, uploaded)?;
+        let suspects = versions.releases.iter().filter(|release| **release != highest.package && suspects.contains(version(release)));
+        let mut is_unclear = false;
+        for (count, suspect) in suspects.enumerate() {
+            if count == SUSPECTS_READ_MAX {
+                return Ok(Newest::Unclear);
+            }
+            // Advisories also name old releases that no operator has seen, and those must not hold a package for ever.
+            let Some(flagged) = self.read(suspect)?.filter(|release| release.is_flagged() && release.attestations() > 0) else { continue };
+            match flagged.uploaded().zip(uploaded) {
+                Some((of_flagged, of_highest)) if of_flagged >= of_highest => return Ok(Some(flagged).into()),
+                Some(_) => {}
+                None => is_unclear = true,
             }
         }
-        Ok(Some(highest))
+        Ok(if is_unclear { Newest::Unclear } else { Some(highest).into() })
     }
 
-    /// Reads the highest release about which evidence counts. Returns `None` if the list may lack the highest, or if that still waits for
-    /// its first verdict, because an older release must not speak for it. Like an installer, this prefers releases to pre-releases.
-    fn highest_of(&self, versions: &Versions) -> Result<Option<Release>, StoreError> {
-        if versions.is_truncated {
-            return Ok(None);
+    /// Returns the versions that an advisory names, and those with a verdict that needs attention and was made since `uploaded`.
+    fn suspects_of(&self, package: &Purl, uploaded: Option<Timestamp>) -> Result<BTreeSet<String>, StoreError> {
+        let advised = self.advisories.releases_of(self.policy, package);
+        let mut suspects: BTreeSet<_> = advised.iter().map(|release| version(release).to_owned()).collect();
+        for file in self.store.files_needing_attention(package)? {
+            let version = version(&file.slot.package);
+            if suspects.contains(version) {
+                continue;
+            }
+            // A verdict follows its upload, so this release and all further ones are older.
+            if self.store.verdict(&file)?.is_some_and(|view| Some(view.time) < uploaded) {
+                break;
+            }
+            suspects.insert(version.to_owned());
         }
+        Ok(suspects)
+    }
+
+    /// Reads the highest release about which evidence counts. Returns `None` if that still waits for its first verdict, because an older
+    /// release must not speak for it. Like an installer, this prefers releases to pre-releases.
+    fn highest_of(&self, versions: &Versions) -> Result<Option<Release>, StoreError> {
         let (early, usual): (Vec<_>, Vec<_>) =
             versions.releases.iter().partition(|release| is_prerelease(versions.package.version_order(), version(release)));
         for release in usual.into_iter().chain(early) {
@@ -181,6 +218,21 @@ fn version(release: &Purl) -> &str {
 fn is_prerelease(order: Option<VersionOrder>, version: &str) -> bool {
     let numbers = version.split(|c: char| !c.is_ascii_digit() && !"v.".contains(c)).next().unwrap_or_default();
     order.and_then(|order| order.compare(version, numbers.trim_end_matches('.'))) == Some(Ordering::Less)
+}
+
+impl Newest {
+    pub(crate) const fn release(&self) -> Option<&Arc<Release>> {
+        match self {
+            Self::Known(release) => Some(release),
+            Self::Unchecked | Self::Unclear => None,
+        }
+    }
+}
+
+impl From<Option<Release>> for Newest {
+    fn from(release: Option<Release>) -> Self {
+        release.map_or(Self::Unchecked, |release| Self::Known(Arc::new(release)))
+    }
 }
 
 impl RebuiltFile {

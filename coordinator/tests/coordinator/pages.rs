@@ -2,6 +2,7 @@
 #![expect(clippy::unwrap_used, reason = "tests")]
 
 mod decisions;
+mod newest;
 mod releases;
 mod world;
 

@@ -1,6 +1,7 @@
 //! The page of a package, which is a timeline of its releases, and the page of one release, with its files.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use maud::{Html, html};
 use quorate_proto::result::RebuildResult;
@@ -14,7 +15,7 @@ use super::layout::{artifact_path, columns, decision_badge, feed_path, package_p
 use super::{badge, comparisons, inputs, maintainers, release, review, words};
 use crate::store::{Store, StoreError};
 use crate::verdicts::built_with::BuiltWith;
-use crate::verdicts::release::{RebuiltFile, Release, ReleaseReader};
+use crate::verdicts::release::{Newest, RebuiltFile, Release, ReleaseReader};
 
 /// The most releases in the timeline, and the number of attestations after which it ends earlier.
 const RELEASES_SHOWN: usize = 20;
@@ -31,9 +32,9 @@ pub(super) struct Package {
     /// The package, with the version that was asked for.
     pub asked: Purl,
     /// The release that was asked for, or else the newest ones.
-    timeline: Vec<Release>,
-    /// The place in the timeline of the release that was asked for, or else of the newest, which need not be the highest.
-    subject: Option<usize>,
+    timeline: Vec<Arc<Release>>,
+    /// The release that was asked for, or else the newest, which need not be the highest.
+    subject: Newest,
     /// The other known releases, the newest first.
     others: Vec<Purl>,
     is_truncated: bool,
@@ -50,25 +51,16 @@ impl Package {
         let reader = ReleaseReader::new(store, policy, now);
         let versions = reader.versions_of(&asked)?;
         let (is_truncated, is_unlogged) = (versions.is_truncated, versions.releases.is_empty());
-        let mut unplaced = if asked.version().is_some() { reader.read(&asked)? } else { reader.newest_of(&versions)? };
-        let shown = unplaced.as_ref().map_or(&asked, |release| &release.package).clone();
-        let (mut timeline, mut others) = (Vec::<Release>::new(), Vec::new());
-        for release in versions.releases {
-            let has_room = timeline.len() < RELEASES_SHOWN && timeline.iter().map(Release::attestations).sum::<usize>() < ATTESTATIONS_READ;
-            if release.version() == shown.version() {
-                timeline.extend(unplaced.take());
-            } else if asked.version().is_none() && has_room {
-                timeline.extend(reader.read(&release)?);
-            } else {
-                others.push(release);
-            }
-        }
-        // A truncated list may lack the release that was asked for.
-        timeline.extend(unplaced);
-        let subject = timeline.iter().position(|release| release.package == shown);
-        let first = subject.map(|at| &timeline[at]);
+        let subject = if asked.version().is_some() { reader.read(&asked)?.into() } else { reader.newest_of(&versions)? };
+        let first = subject.release();
+        let (timeline, others) = if asked.version().is_some() {
+            let others = versions.releases.into_iter().filter(|release| release.version() != asked.version());
+            (first.into_iter().cloned().collect(), others.collect())
+        } else {
+            read_timeline(&reader, versions.releases, first)?
+        };
         let advised = Advised::about(store, policy, |one| one.concerns(&asked));
-        let builds = match first.and_then(Release::worst_rebuilt) {
+        let builds = match first.and_then(|first| first.worst_rebuilt()) {
             _ if !advised.is_empty() => BuiltWith::of_package(store, &asked)?,
             Some(file) if asked.version().is_some() => BuiltWith::of_verdict(store, &file.view.verdict)?,
             _ => None,
@@ -80,10 +72,6 @@ impl Package {
     /// Returns whether an operator has checked any release.
     pub(super) fn has_releases(&self) -> bool {
         !self.others.is_empty() || self.timeline.iter().any(|release| release.answer.file.is_some())
-    }
-
-    fn subject(&self) -> Option<&Release> {
-        self.timeline.get(self.subject?)
     }
 
     pub(super) fn is_unknown(&self) -> bool {
@@ -100,7 +88,7 @@ impl Package {
             return self.advised.page(&self.title(), self.builds.as_ref());
         }
         let ((name, version), all) = (words::package(&self.asked), self.asked.without_version());
-        let first = self.subject();
+        let first = self.subject.release();
         html! {
             nav class="crumbs" aria-label="Where you are" {
                 a href="/" { "Overview" } " / "
@@ -120,7 +108,7 @@ impl Package {
             @if let Some(release) = first.filter(|release| release.needs_maintainer() && self.advised.is_empty()) {
                 (maintainers::advice(&release.package, owner))
             }
-            (badge::section(&all, first.filter(|_| version.is_empty()), owner))
+            (badge::section(&all, version.is_empty().then_some(&self.subject), owner))
             section aria-labelledby="affected" {
                 h2 id="affected" { "If this package is compromised" }
                 p { "Find everything that was built with it or from it:" }
@@ -132,13 +120,17 @@ impl Package {
 
     /// Renders the decision about the release that was asked for, or else about the newest one.
     fn banner(&self) -> Html {
-        let Some(first) = self.subject() else {
+        let Some(first) = self.subject.release() else {
             return html! {
                 section class="banner d-hold" aria-label="Decision" {
                     @if self.asked.version().is_some() && !self.others.is_empty() {
                         p class="meaning break" { "No operator has checked version " (words::package(&self.asked).1) ". The known releases are listed below." }
-                    } @else if self.is_truncated {
-                        p class="meaning" { "This package has too many releases to tell which is the newest. Search for its name with a version." }
+                    } @else if matches!(self.subject, Newest::Unclear) {
+                        p class="meaning" {
+                            "It is not known which release is the newest, because "
+                            @if self.is_truncated { "this package has too many releases." } @else { "a flagged release may have been uploaded after the highest version." }
+                            " Choose a release below, or search for the package's name with a version."
+                        }
                     } @else if self.timeline.is_empty() {
                         p class="meaning" { "There is no verdict on it yet. Canary tests are not counted." }
                     } @else { p class="meaning" { "The newest release has no verdict yet. Other releases are listed below." } }
@@ -164,7 +156,7 @@ impl Package {
                 }
                 table class="list" {
                     (columns(&["Decision", "Release", "Uploaded (UTC)", "Checks", "Reason"], &[]))
-                    tbody { @for (at, release) in self.timeline.iter().enumerate() { (row(release, self.timeline.get(at + 1))) } }
+                    tbody { @for (at, release) in self.timeline.iter().enumerate() { (row(release, self.timeline.get(at + 1).map(Arc::as_ref))) } }
                 }
             }
         }
@@ -185,6 +177,26 @@ impl Package {
             }
         }
     }
+}
+
+/// Reads the first releases, and returns the others unread. The timeline has `newest` wherever that stands.
+fn read_timeline(
+    reader: &ReleaseReader<'_>,
+    releases: Vec<Purl>,
+    newest: Option<&Arc<Release>>,
+) -> Result<(Vec<Arc<Release>>, Vec<Purl>), StoreError> {
+    let (mut timeline, mut others) = (Vec::<Arc<Release>>::new(), Vec::new());
+    for release in releases {
+        let attestations: usize = timeline.iter().map(|release| release.attestations()).sum();
+        if let Some(newest) = newest.filter(|newest| newest.package == release) {
+            timeline.push(Arc::clone(newest));
+        } else if timeline.len() < RELEASES_SHOWN && attestations < ATTESTATIONS_READ {
+            timeline.extend(reader.read(&release)?.map(Arc::new));
+        } else {
+            others.push(release);
+        }
+    }
+    Ok((timeline, others))
 }
 
 fn row(release: &Release, before: Option<&Release>) -> Html {

@@ -1,20 +1,20 @@
 //! A release has one decision on every page, whether it was compared or rebuilt, and the front page says what the network is worth.
 
+use quorate_proto::ArtifactId;
 use quorate_proto::source_comparison::CodeStatus;
 use quorate_proto::track_record::{Departure, DepartureKind, Weight};
-use quorate_proto::{ArtifactId, Timestamp};
 use quorate_tests::accounts::departing;
 use quorate_tests::compared::findings;
 
 use super::decisions::{Scene, decisions};
 use crate::comparisons::{accept, checked, signed};
-use crate::fixture::{Node, artifact, backdoored, identical};
+use crate::fixture::{artifact, backdoored, identical};
 use crate::reports::{post, report};
 use crate::shared::{command, text, until};
 
 impl Scene {
     /// Lets the first operators compare a file that was uploaded ten minutes ago.
-    async fn compare(&self, operators: usize, file: &ArtifactId, status: CodeStatus) {
+    pub(super) async fn compare(&self, operators: usize, file: &ArtifactId, status: CodeStatus) {
         let items: Vec<_> = self.network.nodes.iter().take(operators).map(|node| signed(node, file, findings(status), 5)).collect();
         accept(&self.running, &items).await;
     }
@@ -77,62 +77,6 @@ async fn the_package_the_release_and_the_badge_give_the_decision_of_a_scan() {
     }
     assert!(scene.page(&format!("/artifact/{}", file("sampled").digest)).await.contains("the whole release</a> gives <strong>Pass"));
     assert!(text(&scene.running, "/badge/pkg:pypi/unknown").await.contains(">not checked<"));
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_package_begins_with_its_newest_release_although_only_an_older_one_was_rebuilt() {
-    let mut scene = Scene::start().await;
-    let [old, new] = ["1.9", "1.10"].map(|version| artifact("shop", version, version));
-    scene.say(3, &old, &identical(&old), None).await;
-    scene.compare(3, &new, CodeStatus::Unexplained).await;
-    let page = scene.page("/package/pkg:pypi/shop").await;
-    assert!(page.contains("Newest release: 1.10") && decisions(&page) == ["fail", "fail", "pass"], "{page}");
-
-    // An installer passes over a pre-release, so an honest one must not hide the hijack.
-    let early = artifact("shop", "2.0rc1", "2.0rc1");
-    scene.say(3, &early, &identical(&early), None).await;
-    let page = scene.page("/package/pkg:pypi/shop").await;
-    assert!(page.contains("Newest release: 1.10") && decisions(&page) == ["fail", "pass", "fail", "pass"], "{page}");
-    assert!(text(&scene.running, "/badge/pkg:pypi/shop").await.contains(">1.10 fail<"));
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_flagged_release_speaks_for_its_package_if_it_was_uploaded_after_the_highest() {
-    let mut scene = Scene::start().await;
-    for (name, hijacked, is_later, shown) in
-        [("lower", "1.1", true, ">1.1 fail<"), ("early", "4.0rc1", true, ">4.0rc1 fail<"), ("mended", "1.1", false, ">3.0 pass<")]
-    {
-        let (good, bad) = (artifact(name, "3.0", name), artifact(name, hijacked, "bad"));
-        for (file, outcome, is_last) in [(&good, identical(&good), !is_later), (&bad, backdoored(&bad, None), is_later)] {
-            let days_ago = if is_last { 10 } else { 20 };
-            let uploaded = Timestamp::from_unix_seconds(scene.network.now.unix_seconds() - days_ago * 86_400);
-            let sign = |node: &mut Node| node.sign_with(file, outcome.clone(), |result| result.registry.published_at = Some(uploaded));
-            let items: Vec<_> = scene.network.nodes.iter_mut().map(sign).collect();
-            scene.running.submit(&items).await.unwrap();
-        }
-        scene.running.await_state(&good.digest, "reproduced").await;
-        scene.running.await_state(&bad.digest, "suspect").await;
-        let badge = text(&scene.running, &format!("/badge/pkg:pypi/{name}")).await;
-        assert!(badge.contains(shown), "{name}: {badge}");
-    }
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn the_newest_release_is_found_behind_a_thousand_files_of_older_ones() {
-    let mut scene = Scene::start().await;
-    // The store orders a package's releases by their hashes, and that of 2.0 comes after that of 1.0.
-    let wheel = |number| {
-        let mut file = artifact("wheels", "1.0", &format!("{number}"));
-        file.slot.file = format!("wheels-1.0-{number}-py3-none-any.whl").parse().unwrap();
-        file
-    };
-    for batch in (0..1_010).map(wheel).collect::<Vec<_>>().chunks(101) {
-        let items: Vec<_> = batch.iter().map(|file| scene.network.nodes[0].sign(file, identical(file))).collect();
-        scene.running.submit(&items).await.unwrap();
-    }
-    let newest = artifact("wheels", "2.0", "2.0");
-    scene.say(3, &newest, &backdoored(&newest, None), None).await;
-    assert!(text(&scene.running, "/badge/pkg:pypi/wheels").await.contains(">2.0 fail<"));
 }
 
 #[tokio::test(flavor = "multi_thread")]
