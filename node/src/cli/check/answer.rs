@@ -43,6 +43,9 @@ impl Answer {
         }
         let account = finding.account.as_deref().cloned().unwrap_or_default();
         let (tag, any_tag) = (file.tag_among(&checkout.tags), file.tag_among(&checkout.all_tags));
+        // A release that repeats the code of an earlier one is built from that one's tag, which must never be moved.
+        let built_tag = finding.source.as_ref().and_then(|source| source.reference.as_deref()?.strip_prefix("refs/tags/"));
+        let pushed_tag = built_tag.filter(|&tag| file.tag_among(&[tag.to_owned()]).is_some());
         let generated = generated.filter(|_| !matches!(place, Place::Taken(_)));
         let release = Release {
             finding: &finding,
@@ -50,6 +53,7 @@ impl Answer {
             head: &checkout.commit,
             tag,
             any_tag,
+            pushed_tag,
             has_generated_version: generated.is_some(),
         };
         let is_verified = rebuild::exit_code(&finding) == 0;
@@ -99,7 +103,7 @@ fn of_commit(release: &Release<'_>, is_verified: bool) -> Option<Remedy> {
     let Release { finding, account, .. } = release;
     let conclusion = account.plain_conclusion();
     if conclusion.awaits_commit() {
-        let other = account.commit.as_deref().filter(|found| *found != release.head && release.pushed_tag().is_some());
+        let other = account.commit.as_deref().filter(|found| *found != release.head && release.pushed_tag.is_some());
         return other.map(|found| remedy::other_commit(release, found)).or_else(|| remedy::of_conclusion(release).pop());
     }
     let reads_tag = finding.assists.iter().any(|assist| assist.name == "scm-version");

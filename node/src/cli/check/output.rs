@@ -102,6 +102,7 @@ fn details(answer: &Answer) -> String {
         }
         if let Some((path, recipe)) = recipe_path(finding).zip(recipe_of(finding)) {
             line("recipe", format!("Nodes build by this recipe. To change it, commit a corrected one as {path}."));
+            line("", "Each step of `build` is a table `[[build]]` with `run = \"COMMAND\"`.".to_owned());
             recipe.lines().for_each(|text| line("", text.to_owned()));
         }
     }

@@ -94,6 +94,8 @@ pub(super) struct Release<'a> {
     pub(super) tag: Option<&'a str>,
     /// The release's tag on any commit of the checkout.
     pub(super) any_tag: Option<&'a str>,
+    /// The release's tag in the repository, if nodes have found one.
+    pub(super) pushed_tag: Option<&'a str>,
     /// Whether the build tool generated the version, so that no tag should be named after it.
     pub(super) has_generated_version: bool,
 }
@@ -140,7 +142,7 @@ fn of_other_causes(release: &Release<'_>, members: &str) -> String {
             format!("name the established repository {repository} in the manifest, commit that, and release from it: {push}")
         }
         Conclusion::NoCommit | Conclusion::NotInRepository => format!("{repository} must be public and have this release: {push}"),
-        Conclusion::UnexplainedCode | Conclusion::InertData => format!("remove or commit {members}, and {BUILD_CLEAN}"),
+        Conclusion::UnexplainedCode | Conclusion::InertData => remove_or_commit(members),
         Conclusion::NewRepository => {
             "name the repository of the earlier releases, and push the release there. If the project has moved, transfer the old \
              repository, so that it redirects to the new one"
@@ -163,7 +165,7 @@ fn of_other_causes(release: &Release<'_>, members: &str) -> String {
 /// The remedy where the account leaves the answer to the build.
 fn of_outcome(release: &Release<'_>, members: &str) -> String {
     match &release.finding.outcome {
-        Outcome::Different { .. } => format!("remove or commit {members}, and {BUILD_CLEAN}"),
+        Outcome::Different { .. } => remove_or_commit(members),
         Outcome::BuildFailed { summary, .. } if let Some(name) = missing_crate(summary) => format!(
             "the registry lacks the required version of {name}. If that crate is in this workspace, pack with `cargo package --workspace` \
              and check all files together, or publish {name} first"
@@ -184,6 +186,10 @@ fn of_outcome(release: &Release<'_>, members: &str) -> String {
     }
 }
 
+fn remove_or_commit(files: &str) -> String {
+    format!("remove or commit {files}, and {BUILD_CLEAN}. If a script makes such a file, run it in the package's build or in a recipe")
+}
+
 /// Returns the name of the dependency that cargo did not find, according to its `log`.
 fn missing_crate(log: &str) -> Option<&str> {
     let marks = ["no matching package named `", "searched package name: `", "failed to select a version for the requirement `"];
@@ -199,7 +205,7 @@ pub(super) fn of_departure(release: &Release<'_>, departure: &Departure) -> Reme
         Kind::MachineCode | Kind::PlatformFile => {
             "publish compiled code in a package of its own, or ask a reviewer for an approval".to_owned()
         }
-        Kind::UnexplainedMember | Kind::StrayMember => format!("remove or commit {subject}, and {BUILD_CLEAN}"),
+        Kind::UnexplainedMember | Kind::StrayMember => remove_or_commit(subject),
         Kind::ConstantMember | Kind::NewWords => format!("commit the change of sources or tools that alters {subject}"),
         Kind::RemovedMember => format!("pack {subject} again, or remove it from the repository too"),
         Kind::OldCode => "release a commit that follows the previous release".to_owned(),
@@ -300,17 +306,12 @@ impl Release<'_> {
         known.map_or("the repository", String::as_str)
     }
 
-    /// The release's tag in the repository, if nodes have found one.
-    pub(super) fn pushed_tag(&self) -> Option<&str> {
-        self.finding.source.as_ref()?.reference.as_deref()?.strip_prefix("refs/tags/")
-    }
-
     /// How to get the release's tag onto the checkout's commit in the repository.
     fn push(&self) -> String {
         let remote = self.account.repository.as_deref().unwrap_or("origin");
         let version = self.finding.package.version().unwrap_or_default();
         let is_pushed_elsewhere = self.finding.source.as_ref().is_some_and(|source| source.commit.as_deref() != Some(self.head));
-        if let Some(tag) = self.pushed_tag().filter(|_| is_pushed_elsewhere).or(self.any_tag.filter(|_| self.tag.is_none())) {
+        if let Some(tag) = self.pushed_tag.filter(|_| is_pushed_elsewhere).or(self.any_tag.filter(|_| self.tag.is_none())) {
             return format!(
                 "raise the version, since {tag} is on another commit. While nothing of {version} is published, you can instead move the \
                  tag with `git tag --force {tag} && git push --force {remote} {tag}`"

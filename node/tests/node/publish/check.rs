@@ -2,12 +2,14 @@
 
 use std::fs;
 use std::process::{Command, Output};
+use std::time::{Duration, SystemTime};
 
+use quorate_proto::Timestamp;
 use serde_json::Value;
 
 use super::project::{Kind, OWNER, Project, STRANGER, write};
 use crate::counted::Counted;
-use crate::pipeline::index::{Answer, Index};
+use crate::pipeline::index::{Answer, Index, UPLOADED};
 use crate::pipeline::release::{packed, packed_below, wheel_files};
 use crate::watch::cache::run;
 
@@ -94,6 +96,26 @@ async fn a_python_release_passes_once_commit_and_tag_are_pushed_and_is_not_remem
     // The file is as good as before, but it is not the checkout's.
     project.git(&["commit", "--quiet", "--allow-empty", "--message=later"]);
     assert_stopped(&check(&project, &index.url(), &[WHEEL]).await, 3, ["other-commit", &project.git(&["rev-parse", "HEAD~"])]);
+}
+
+#[tokio::test]
+async fn the_tag_of_an_earlier_release_with_the_same_code_is_never_to_be_moved() {
+    let (project, mut index) = (Project::new(Kind::Pypi, ""), Index::new(Vec::new()).without_yanks());
+    let recently = Timestamp::from(SystemTime::now() - Duration::from_mins(1)).whole_seconds().to_string();
+    for (version, uploaded) in [("1.0.0", UPLOADED), ("1.1.0", &recently)] {
+        project.tag(version, OWNER);
+        project.push(OWNER, &["main", &format!("v{version}")]);
+        pack(&project);
+        let name = format!("demo-{version}-py3-none-any.whl");
+        index.add(&name, uploaded, Answer::Bytes(fs::read(project.path("release").join(&name)).unwrap()));
+    }
+    edit(&project, "pyproject.toml", "1.1.0", "1.2.0");
+    project.git(&["commit", "--quiet", "--all", "--message=1.2.0"]);
+    project.git(&["tag", "v1.2.0"]);
+    pack(&project);
+    let answer = check(&project, &index.start().await.url(), &["demo-1.2.0-py3-none-any.whl"]).await;
+    assert_eq!(answer["files"][0]["finding"]["source"]["ref"], "refs/tags/v1.1.0", "{answer:#}");
+    assert_stopped(&answer, 3, ["other-commit", "git push https://github.com/example/demo v1.2.0"]);
 }
 
 #[tokio::test]
