@@ -57,6 +57,8 @@ class Network:
     def set_up(self, node: str, *more_options: str) -> None:
         options = ["--dir", node, "--first", "none", "--yes", "--git-mirror", f"https://github.com/={self.world.url}/{node}/git/{{name}}"]
         self.run(node, "quorate-node", "setup", "--no-start", *options, *more_options)
+        settings = self.folder / node / "node.toml"
+        settings.write_text(settings.read_text().replace("[mesh]\n", '[mesh]\nlisten = ["/ip4/127.0.0.1/tcp/0"]\n'))
         self.append(f"{node}/node.toml", '[build]\ntoolchains = "machine"')
 
     def run_node(self, node: str) -> subprocess.Popen[bytes]:
