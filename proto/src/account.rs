@@ -230,6 +230,17 @@ impl Conclusion {
         }
     }
 
+    /// Returns [`Self::meaning`] as people should read it. Signed headlines have frozen that text, although it says "inert data" of code
+    /// that nothing in the package refers to, and knows no rebuild that does not count.
+    pub const fn shown_meaning(self) -> &'static str {
+        match self {
+            Self::InertData => "differs from its rebuild only in data or in files that the package does not refer to",
+            Self::NotRebuilt => "has no rebuild that verifies it",
+            Self::TooDifferent => "has changes that no rebuild explains",
+            _ => self.meaning(),
+        }
+    }
+
     /// Whether it is a vote against the file.
     pub const fn accuses(self) -> bool {
         matches!(self, Self::OtherRepository | Self::NoCommit | Self::UnexplainedCode)

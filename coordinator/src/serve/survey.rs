@@ -46,7 +46,7 @@ pub(crate) struct Survey {
 pub(crate) struct ListSurvey {
     pub(crate) entries: u64,
     pub(crate) verified: u64,
-    /// Those that pass although not all of their files were rebuilt.
+    /// Those that pass although not all of their files have a matching rebuild.
     pub(crate) passed: u64,
     pub(crate) held: u64,
     pub(crate) failed: u64,
@@ -118,7 +118,7 @@ impl ListSurvey {
         self.entries += 1;
         let Newest::Known(release) = reader.newest(entry)? else { return Ok(()) };
         match release.decision() {
-            Decision::Pass if release.is_verified() => self.verified += 1,
+            Decision::Pass if release.is_matched() => self.verified += 1,
             Decision::Pass => self.passed += 1,
             Decision::Fail => self.failed += 1,
             _ => self.held += 1,

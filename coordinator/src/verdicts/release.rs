@@ -14,7 +14,7 @@ use quorate_tally::conclusion::Conclusion;
 use quorate_tally::cooldown::{CooldownFacts, KnownFiles};
 use quorate_tally::file_comparisons::FileComparisons;
 use quorate_tally::passage::{Basis, Clause, ReleasePassage, decide_release};
-use quorate_tally::{Flag, Policy};
+use quorate_tally::{Flag, Policy, State};
 
 use super::answer::newest_results;
 use crate::store::rows::unqualified;
@@ -247,9 +247,10 @@ impl Release {
         Decision::from(self.answer.passage.permission).max(if self.is_complete { Decision::Pass } else { Decision::Hold })
     }
 
-    /// Returns whether it passes, and a quorum has rebuilt all of its files.
-    pub(crate) fn is_verified(&self) -> bool {
-        self.decision() == Decision::Pass && self.answer.basis == Basis::Verified
+    /// Returns whether it passes, and a quorum's rebuilds match all of its files. An approval is no match.
+    pub(crate) fn is_matched(&self) -> bool {
+        let is_approved = self.rebuilt.iter().any(|file| file.view.verdict.state == State::Explained);
+        self.decision() == Decision::Pass && self.answer.basis == Basis::Verified && !is_approved
     }
 
     /// Returns whether its maintainer can improve the decision. A verified release without a risk signal only waits for its cooldown.

@@ -215,7 +215,7 @@ async fn the_pages_say_what_happened_and_what_to_do() {
         (native, &["is less verifiable than earlier releases", "machine code: native/lib/&lt;img", "A trust downgrade stays blocked"]),
         ("/package/pkg:pypi/hook".to_owned(), &["risk signal", "install script: preinstall"]),
         ("/incidents".to_owned(), &["Trust downgrades", "First install scripts"]),
-        ("/package/pkg:pypi/click".to_owned(), &["Newest release: 8.2.0", "6, newest first", "8.1.8rc1"]),
+        ("/package/pkg:pypi/click".to_owned(), &["Newest release: 8.2.0", "6, highest version first", "8.1.8rc1"]),
         ("/package/pkg:pypi/click@9.9".to_owned(), &["No operator has checked version 9.9"]),
         ("/operator/echo".to_owned(), &["Revoked keys", "a stolen key", "from its entry 3 on", "does not count any more"]),
         ("/incidents".to_owned(), &["Compromised", "Critical", "Contested", "retracted, log entry", "id=\"drills\""]),

@@ -94,7 +94,7 @@ impl State {
             Self::Contested => "Two groups of operators disagree, and each is large enough to decide",
             Self::Reproduced => "Enough operators rebuilt exactly the published bytes",
             Self::Equivalent => "Enough operators rebuilt the published content; only harmless details of the packaging differ",
-            Self::Explained => "Rebuilds differ from the published file in a way that a trusted signer has approved",
+            Self::Explained => "A trusted signer has approved what the operators have found in the published file",
             Self::Suspect => "The published file does not match its source",
             Self::EnvironmentDependent => "The result of a rebuild depends on the build environment",
             Self::Unreproducible => "Rebuilds differ from the published file and from each other",

@@ -260,14 +260,8 @@ impl Verdict {
     /// What is new about the release, on one line and without hidden characters.
     pub fn headline(&self) -> Option<String> {
         let headline = reworded(&self.artifact.slot.package, &self.finding.as_ref()?.headline);
-        // The signed text is frozen. It also says "inert data" of code that nothing in the package refers to, and it knows no rebuild
-        // that does not count.
-        let truthful = [
-            (Conclusion::InertData, "differs from its rebuild only in data or in files that the package does not refer to"),
-            (Conclusion::NotRebuilt, "has no rebuild that verifies it"),
-            (Conclusion::TooDifferent, "has changes that no rebuild explains"),
-        ];
-        Some(printable(&truthful.iter().fold(headline, |text, (conclusion, words)| text.replace(conclusion.meaning(), words))))
+        let frozen = [Conclusion::InertData, Conclusion::NotRebuilt, Conclusion::TooDifferent];
+        Some(printable(&frozen.iter().fold(headline, |text, conclusion| text.replace(conclusion.meaning(), conclusion.shown_meaning()))))
     }
 
     /// Returns the headline if as many operators as the threshold report its conclusion or its risk signal.

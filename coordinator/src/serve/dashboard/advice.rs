@@ -40,7 +40,11 @@ pub(super) fn wait(verdict: &Verdict, is_held: bool, cooldown_end: Option<Timest
     Some(match end {
         None if verdict.is_moved_tag() => "The moved tag is blocked until a reviewer approves it.".to_owned(),
         None => "A trust downgrade stays blocked until a reviewer approves it or its commit appears.".to_owned(),
-        Some(end) if is_held => format!("The cooldown lasts until {end}, unless a reviewer approves the release earlier."),
+        Some(end) if is_held => {
+            format!(
+                "The cooldown lasts until {end} at a gate, unless a reviewer approves the release earlier. It can be shorter in a scan."
+            )
+        }
         Some(end) => format!("The cooldown for this risk signal ended at {end}."),
     })
 }

@@ -19,10 +19,13 @@ pub(super) fn advice(release: &Purl, owner: &Owner) -> Html {
                 li { strong { "Push the tag." } " If the release has no commit in the package's repository, nodes keep looking for one, and check it when it appears." }
                 @if let Some(recipe) = recipe { li {
                     strong { "Commit a recipe" } " for your next release if nodes cannot infer its build. Run this command in your repository, on the files that you would upload. "
-                    "It shows what differs, and prints a recipe that you can correct and commit as " code { (recipe) } ":"
+                    "It shows what differs, and prints the recipe that nodes infer:"
                     pre tabindex="0" { code { "quorate publish check FILE" } }
+                    "Commit and push what that recipe lacks as " code { (recipe) } ", for example a step that you run by hand:"
+                    pre tabindex="0" { code { "version = 1\n\n[[build]]\nrun = \"./generate.sh\"" } }
+                    "An attacker could write a recipe too, so a new or changed one counts only after the release's cooldown."
                 } }
-                li { strong { "Ask for an approval" } " if a difference or a risk signal is intended. " (owner.contact()) }
+                li { strong { "Ask for an approval" } " if a difference or a risk signal is intended. It counts for users whose policy trusts its signer. " (owner.contact()) }
             }
         }
     }

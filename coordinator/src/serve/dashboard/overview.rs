@@ -145,7 +145,7 @@ fn row(release: &Release) -> Html {
 
 fn watch_list(list: &ListSurvey) -> Html {
     let others = [
-        ("passed without a full rebuild", list.passed),
+        ("passed without a matching rebuild", list.passed),
         ("on hold", list.held),
         ("failed", list.failed),
         ("without a result yet", list.unknown()),

@@ -151,7 +151,7 @@ impl Package {
             section aria-labelledby="releases" {
                 h2 id="releases" {
                     @if self.asked.version().is_some() { "Checks" } @else {
-                        "Releases" span class="by" { (words::number((self.timeline.len() + self.others.len()) as u64)) ", newest first" }
+                        "Releases" span class="by" { (words::number((self.timeline.len() + self.others.len()) as u64)) ", highest version first" }
                     }
                 }
                 table class="list" {

@@ -1,9 +1,9 @@
 //! Renders one release: its decision with the reason, and who has checked it.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use maud::{Html, html};
-use quorate_proto::result::RebuildResult;
+use quorate_proto::result::{RebuildResult, uncounted};
 use quorate_report::advice::Decision;
 use quorate_tally::comparisons::ComparisonAnswer;
 use quorate_tally::passage::Basis;
@@ -15,6 +15,9 @@ use crate::verdicts::release::Release;
 
 /// The operators that a row names. It counts the others.
 const NAMES_SHOWN: usize = 5;
+
+/// The different reasons for rebuilds that do not count which a row gives.
+const DOUBTS_SHOWN: usize = 3;
 
 /// Returns the reason for the decision in one sentence. It repeats no claim that fewer operators than a quorum have made.
 pub(super) fn reason(release: &Release) -> String {
@@ -75,12 +78,15 @@ pub(super) fn banner(release: &Release, title: &str) -> Html {
 /// Renders who has rebuilt and who has compared the release, and with which recipe.
 pub(super) fn checks(release: &Release) -> Html {
     let (mut rebuilders, mut recipes, mut without_file) = (BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
+    let mut doubted = BTreeMap::<_, BTreeSet<_>>::new();
     for file in &release.rebuilt {
         for vote in &file.view.verdict.votes {
             for result in file.results.iter().filter(|result| vote.results.contains(&result.digest())).map(|result| result.result()) {
                 if result.outcome.rebuilt().is_some() {
                     rebuilders.insert(vote.name.as_str());
                     recipes.insert(recipe_of(result));
+                } else if let Some(reason) = uncounted::because(&result.assists) {
+                    doubted.entry(reason).or_default().insert(vote.name.as_str());
                 } else {
                     without_file.insert(vote.name.as_str());
                 }
@@ -97,6 +103,10 @@ pub(super) fn checks(release: &Release) -> Html {
                 "with " a href={ (artifact_path(file.artifact())) "#recipes" } { (recipes.into_iter().collect::<Vec<_>>().join(" and ")) }
                 @if let Some(sources) = shared_sources(&file.view.verdict, &file.results) { "; source: " (sources) }
             }
+        }
+        @for (reason, operators) in doubted.iter().take(DOUBTS_SHOWN) {
+            (names("Rebuilt by", operators))
+            span class="detail" { "That does not count, because " (words::plain(reason, 200)) "." }
         }
         (names("Examined without a rebuild by", &without_file))
         (names("Compared by", &comparers))

@@ -196,7 +196,7 @@ pub(super) fn outcome(result: &RebuildResult) -> (&'static str, &'static str, &'
 /// Returns the detail below a vote: the conclusion of its account, or else that of its ballot.
 pub(super) fn vote_detail(vote: &Vote) -> Option<String> {
     let decides = vote.conclusion.filter(|_| matches!(vote.ballot, Ballot::Different { .. } | Ballot::Unverified { .. }));
-    let found = decides.map(|conclusion| format!("the release {}", conclusion.meaning())).or_else(|| ballot_detail(&vote.ballot));
+    let found = decides.map(|conclusion| format!("the release {}", conclusion.shown_meaning())).or_else(|| ballot_detail(&vote.ballot));
     let detail =
         found.into_iter().chain(vote.departure.map(|weight| signal(weight).to_owned())).reduce(|one, other| one + "; " + &other)?;
     Some(if vote.cleared { format!("{detail}; a signed approval covers this finding") } else { detail })

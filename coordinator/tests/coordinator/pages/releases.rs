@@ -1,14 +1,23 @@
 //! A release has one decision on every page, whether it was compared or rebuilt, and the front page says what the network is worth.
 
+use std::time::Duration;
+
 use quorate_proto::ArtifactId;
+use quorate_proto::account::Conclusion;
+use quorate_proto::declaration::Declaration;
+use quorate_proto::result::uncounted::UNCOUNTED_BUILD;
+use quorate_proto::result::{Assist, RebuildResult};
 use quorate_proto::source_comparison::CodeStatus;
 use quorate_proto::track_record::{Departure, DepartureKind, Weight};
-use quorate_tests::accounts::departing;
+use quorate_tests::accounts::{account, departing, no_source};
 use quorate_tests::compared::findings;
+use quorate_tests::vouch;
 
 use super::decisions::{Scene, decisions};
 use crate::comparisons::{accept, checked, signed};
-use crate::fixture::{artifact, backdoored, identical};
+use crate::declarations::{declare, person};
+use crate::fixture::{Network, artifact, backdoored, identical};
+use crate::harness::Place;
 use crate::reports::{post, report};
 use crate::shared::{command, text, until};
 
@@ -98,7 +107,7 @@ async fn the_front_page_counts_the_watch_list_and_the_operators_that_work() {
     for words in [
         "20.0%",
         "verified 1 of 5 entries",
-        "<strong>1</strong> passed without a full rebuild",
+        "<strong>1</strong> passed without a matching rebuild",
         "<strong>1</strong> on hold",
         "<strong>1</strong> without a result yet",
         "<strong>5 s</strong> until compared",
@@ -113,6 +122,40 @@ async fn the_front_page_counts_the_watch_list_and_the_operators_that_work() {
     let row = |name: &str| page.split("<tr>").find(|row| row.contains(&format!(">{name}<"))).unwrap();
     assert!(row("alpha").contains(">working<") && row("alpha").contains("\"Compared\" class=\"num\">3<"), "{page}");
     assert!(row("bravo").contains("its &lt;disk&gt; is full") && row("echo").contains("\"Compared\" class=\"num\">1<"), "{page}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_maintainer_learns_why_a_matching_rebuild_does_not_count() {
+    let mut scene = Scene::start().await;
+    let file = artifact("shop", "1.0", "");
+    let doubt = |result: &mut RebuildResult| {
+        result.account = Some(account(Conclusion::NotRebuilt, &[]).into());
+        result.assists = vec![Assist { name: UNCOUNTED_BUILD.into(), value: "recipe".into(), reason: "its recipe has changed".into() }];
+    };
+    let items: Vec<_> = scene.network.nodes.iter_mut().take(3).map(|node| node.sign_with(&file, no_source(), doubt)).collect();
+    scene.running.submit(&items).await.unwrap();
+    scene.running.await_state(&file.digest, "unverified").await;
+    let page = scene.page("/package/pkg:pypi/shop").await;
+    assert!(page.contains("Rebuilt by alpha, bravo, charlie") && page.contains("not count, because its recipe has changed"), "{page}");
+    let evidence = scene.page(&format!("/artifact/{}", file.digest)).await;
+    assert!(!page.contains("without a rebuild by") && !evidence.contains("kind that is not rebuilt"), "{page}{evidence}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_approved_mismatch_passes_but_does_not_count_as_verified() {
+    let (network, key) = (Network::new(5), person());
+    let reviewer = format!("\n[[person]]\nname = \"reviewer\"\nkey = \"{}\"\nmay = [\"vouch\"]\n", key.signer_id());
+    let place = Place::new(&(network.policy(3) + &reviewer));
+    let mut scene = Scene { running: place.start().await, network, place };
+    command(&scene.place, "watch add pkg:pypi/shop").unwrap();
+    let file = artifact("shop", "1.0", "");
+    let mismatch = backdoored(&file, None);
+    scene.say(3, &file, &mismatch, None).await;
+    let mut approval = vouch(key.signer_id(), "V-1", file.digest, &mismatch.rebuilt().unwrap().digest.to_string());
+    (approval.signed_at, approval.until) = (scene.network.now, scene.network.now.plus(Duration::from_hours(24)));
+    assert_eq!(declare(&scene.running, Declaration::Vouch(approval).sign(&key).unwrap().bytes()).await.0, 200);
+    scene.shows("/", "<strong>1</strong> passed without a matching rebuild").await;
+    assert!(scene.page("/").await.contains("verified 0 of 1 entries"));
 }
 
 #[tokio::test(flavor = "multi_thread")]
