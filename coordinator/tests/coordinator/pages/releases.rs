@@ -151,7 +151,7 @@ async fn an_approved_mismatch_passes_but_does_not_count_as_verified() {
     let file = artifact("shop", "1.0", "");
     let mismatch = backdoored(&file, None);
     scene.say(3, &file, &mismatch, None).await;
-    let mut approval = vouch(key.signer_id(), "V-1", file.digest, &mismatch.rebuilt().unwrap().digest.to_string());
+    let mut approval = vouch(key.signer_id(), "V-1", file.digest, &mismatch.rebuilt().unwrap().normal.unwrap().to_string());
     (approval.signed_at, approval.until) = (scene.network.now, scene.network.now.plus(Duration::from_hours(24)));
     assert_eq!(declare(&scene.running, Declaration::Vouch(approval).sign(&key).unwrap().bytes()).await.0, 200);
     scene.shows("/", "<strong>1</strong> passed without a matching rebuild").await;

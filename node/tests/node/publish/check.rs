@@ -105,6 +105,10 @@ async fn the_tag_of_an_earlier_release_with_the_same_code_is_never_to_be_moved()
     for (version, uploaded) in [("1.0.0", UPLOADED), ("1.1.0", &recently)] {
         project.tag(version, OWNER);
         project.push(OWNER, &["main", &format!("v{version}")]);
+        if version == "1.1.0" {
+            // Nodes look for an earlier release with the same code only if no commit has that code.
+            write(&project.source().join(Kind::Pypi.extra()), "TABLE = [1, 2]\n");
+        }
         pack(&project);
         let name = format!("demo-{version}-py3-none-any.whl");
         index.add(&name, uploaded, Answer::Bytes(fs::read(project.path("release").join(&name)).unwrap()));
