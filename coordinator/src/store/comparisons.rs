@@ -78,6 +78,12 @@ impl Store {
         releases_in(self.index.scan(&comparison::release(package), Order::Ascending), limit)
     }
 
+    /// Returns the time of one comparison of a release. Only one row is read, because a release can have thousands.
+    pub(crate) fn compared_at(&self, release: &Purl) -> Result<Option<Timestamp>, StoreError> {
+        let Some(row) = self.index.scan(&comparison::files_prefix(release), Order::Ascending).next() else { return Ok(None) };
+        Ok(ComparedRow::read(&row?.1)?.nodes.iter().map(Latest::signed_at).max())
+    }
+
     /// Returns an operator's nodes as [`Self::nodes_of`] does, but a comparison also counts as the last sign of a node.
     pub(crate) fn nodes_last_seen(&self, operator: OperatorId) -> Result<Vec<NodeSummary>, StoreError> {
         let mut nodes = self.nodes_of(operator)?;

@@ -1,12 +1,13 @@
 //! Reads what the network knows about a release, from rebuilds and from comparisons, and decides about it.
 
-use std::cmp::Ordering;
-use std::collections::{BTreeMap, BTreeSet};
+mod newest;
+
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use quorate_proto::declaration::{Declaration, VerifiedDeclaration};
 use quorate_proto::verified::VerifiedStatement;
-use quorate_proto::version::{VersionOrder, list_order};
+use quorate_proto::version::list_order;
 use quorate_proto::{ArtifactId, Purl, Timestamp};
 use quorate_report::advice::Decision;
 use quorate_tally::advisories::Advisories;
@@ -19,13 +20,11 @@ use quorate_tally::{Flag, Policy, State};
 use super::answer::newest_results;
 use crate::store::rows::unqualified;
 use crate::store::{Budget, LoggedComparison, Store, StoreError, VerdictView};
+pub(crate) use newest::Newest;
 
 /// The most rebuilt files that are read of a release, and the most rebuilt or compared releases that are listed of a package.
 const FILES_READ_MAX: usize = 1_000;
 const RELEASES_READ_MAX: usize = 1_000;
-
-/// The most releases that are read to find out whether a flagged one was uploaded after a package's highest.
-const SUSPECTS_READ_MAX: usize = 20;
 
 /// Reads releases under one policy, and decides about them as of one time.
 pub(crate) struct ReleaseReader<'r> {
@@ -44,15 +43,6 @@ pub(crate) struct Versions {
     package: Purl,
     /// Whether some are missing. The store does not sort versions, so the newest may be among them.
     pub(crate) is_truncated: bool,
-}
-
-/// The release that speaks for a package.
-pub(crate) enum Newest {
-    Known(Arc<Release>),
-    /// No release is known, or the newest has no verdict yet.
-    Unchecked,
-    /// The package has too many releases to read, or upload times are missing.
-    Unclear,
 }
 
 /// A release with its evidence and its decision.
@@ -100,72 +90,6 @@ impl<'r> ReleaseReader<'r> {
         Ok(Versions { releases, package, is_truncated })
     }
 
-    /// Reads a release, or the newest release of a package that has no version.
-    pub(crate) fn newest(&self, package: &Purl) -> Result<Newest, StoreError> {
-        if package.version().is_some() { self.read(package).map(Newest::from) } else { self.newest_of(&self.versions_of(package)?) }
-    }
-
-    /// Reads the release that speaks for a package. That is the highest, unless a flagged one was uploaded later, because npm installs the
-    /// latest upload whatever its version.
-    pub(crate) fn newest_of(&self, versions: &Versions) -> Result<Newest, StoreError> {
-        if versions.is_truncated {
-            return Ok(Newest::Unclear);
-        }
-        let highest = match self.highest_of(versions)? {
-            Some(highest) if !highest.is_flagged() => highest,
-            flagged_or_none => return Ok(flagged_or_none.into()),
-        };
-        let uploaded = highest.uploaded();
-        let suspects = self.suspects_of(&versions.package, uploaded)?;
-        let suspects = versions.releases.iter().filter(|release| **release != highest.package && suspects.contains(version(release)));
-        let mut is_unclear = false;
-        for (count, suspect) in suspects.enumerate() {
-            if count == SUSPECTS_READ_MAX {
-                return Ok(Newest::Unclear);
-            }
-            // Advisories also name old releases that no operator has seen, and those must not hold a package for ever.
-            let Some(flagged) = self.read(suspect)?.filter(|release| release.is_flagged() && release.attestations() > 0) else { continue };
-            match flagged.uploaded().zip(uploaded) {
-                Some((of_flagged, of_highest)) if of_flagged >= of_highest => return Ok(Some(flagged).into()),
-                Some(_) => {}
-                None => is_unclear = true,
-            }
-        }
-        Ok(if is_unclear { Newest::Unclear } else { Some(highest).into() })
-    }
-
-    /// Returns the versions that an advisory names, and those with a verdict that needs attention and was made since `uploaded`.
-    fn suspects_of(&self, package: &Purl, uploaded: Option<Timestamp>) -> Result<BTreeSet<String>, StoreError> {
-        let advised = self.advisories.releases_of(self.policy, package);
-        let mut suspects: BTreeSet<_> = advised.iter().map(|release| version(release).to_owned()).collect();
-        for file in self.store.files_needing_attention(package)? {
-            let version = version(&file.slot.package);
-            if suspects.contains(version) {
-                continue;
-            }
-            // A verdict follows its upload, so this release and all further ones are older.
-            if self.store.verdict(&file)?.is_some_and(|view| Some(view.time) < uploaded) {
-                break;
-            }
-            suspects.insert(version.to_owned());
-        }
-        Ok(suspects)
-    }
-
-    /// Reads the highest release about which evidence counts. Returns `None` if that still waits for its first verdict, because an older
-    /// release must not speak for it. Like an installer, this prefers releases to pre-releases.
-    fn highest_of(&self, versions: &Versions) -> Result<Option<Release>, StoreError> {
-        let (early, usual): (Vec<_>, Vec<_>) =
-            versions.releases.iter().partition(|release| is_prerelease(versions.package.version_order(), version(release)));
-        for release in usual.into_iter().chain(early) {
-            let (release, is_complete) = self.read_counted(release)?;
-            if release.is_some() || !is_complete {
-                return Ok(release);
-            }
-        }
-        Ok(None)
-    }
-
     /// Reads a release. Returns `None` if no evidence about it counts.
     pub(crate) fn read(&self, release: &Purl) -> Result<Option<Release>, StoreError> {
         Ok(self.read_counted(release)?.0)
@@ -211,28 +135,6 @@ fn is_qualified(package: &Purl) -> bool {
 
 fn version(release: &Purl) -> &str {
     release.version().unwrap_or_default()
-}
-
-/// In every ecosystem, a pre-release such as `2.0rc1` comes before the numbers with which it begins. A version that the ecosystem's
-/// order cannot read counts as a release.
-fn is_prerelease(order: Option<VersionOrder>, version: &str) -> bool {
-    let numbers = version.split(|c: char| !c.is_ascii_digit() && !"v.".contains(c)).next().unwrap_or_default();
-    order.and_then(|order| order.compare(version, numbers.trim_end_matches('.'))) == Some(Ordering::Less)
-}
-
-impl Newest {
-    pub(crate) const fn release(&self) -> Option<&Arc<Release>> {
-        match self {
-            Self::Known(release) => Some(release),
-            Self::Unchecked | Self::Unclear => None,
-        }
-    }
-}
-
-impl From<Option<Release>> for Newest {
-    fn from(release: Option<Release>) -> Self {
-        release.map_or(Self::Unchecked, |release| Self::Known(Arc::new(release)))
-    }
 }
 
 impl RebuiltFile {
@@ -292,25 +194,5 @@ impl Release {
     pub(crate) fn attestations(&self) -> usize {
         let of_rebuilds = self.rebuilt.iter().map(|file| file.results.len());
         of_rebuilds.chain(self.compared.iter().map(|file| file.comparisons.len())).sum()
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_pre_release_is_recognised_in_each_ecosystem() {
-        for (kind, early, usual) in [
-            ("npm", ["3.0.0-beta.1", "1.0.0-0"], ["3.0.0", "1.0.0+build"]),
-            ("pypi", ["2.0rc1", "2.0.dev1"], ["2.0.post1", "1!2.0"]),
-            ("cargo", ["1.0.0-alpha", "0.1.0-rc.1"], ["0.1.0", "0.11.0+wasi"]),
-            ("golang/go.example", ["v1.2.3-rc.1", "v0.0.0-20200101000000-abcdefabcdef"], ["v1.2.3", "v2.0.0+incompatible"]),
-            ("maven/org.example", ["1.0-rc1", "2.0-beta-1"], ["33.0-jre", "5.4.Final"]),
-            ("deb/debian", ["1.0~rc1-1", "2~git1"], ["1.0-1", "1:2.0-1+deb12u1"]),
-        ] {
-            let order = format!("pkg:{kind}/a").parse::<Purl>().ok().and_then(|package| package.version_order());
-            assert_eq!([early, usual].map(|all| all.map(|version| is_prerelease(order, version))), [[true; 2], [false; 2]], "{kind}");
-        }
     }
 }

@@ -128,7 +128,7 @@ impl Package {
                     } @else if matches!(self.subject, Newest::Unclear) {
                         p class="meaning" {
                             "It is not known which release is the newest, because "
-                            @if self.is_truncated { "this package has too many releases." } @else { "a flagged release may have been uploaded after the highest version." }
+                            @if self.is_truncated { "this package has too many releases." } @else { "a held or failed release may have been uploaded after the highest version." }
                             " Choose a release below, or search for the package's name with a version."
                         }
                     } @else if self.timeline.is_empty() {

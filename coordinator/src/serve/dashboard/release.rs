@@ -67,6 +67,7 @@ pub(super) fn banner(release: &Release, title: &str) -> Html {
         section class={ "banner d-" (decision.name()) } aria-label="Decision" {
             div class="big" { (decision_badge(decision)) strong class="break" { (title) } }
             p class="meaning break" { (explanation(release)) }
+            @if release.answer.passage.passes_from.is_some() { p { "That is the cooldown of a scan. A gate can hold the release for longer." } }
             @if decision == Decision::Fail { p { "Do not install it." } }
             @if let Some(file) = release.worst_rebuilt().filter(|_| decision != Decision::Pass) {
                 p { a href=(artifact_path(file.artifact())) { "See the evidence and what to do →" } }
@@ -106,7 +107,9 @@ pub(super) fn checks(release: &Release) -> Html {
         }
         @for (reason, operators) in doubted.iter().take(DOUBTS_SHOWN) {
             (names("Rebuilt by", operators))
-            span class="detail" { "That does not count, because " (words::plain(reason, 200)) "." }
+            span class="detail" {
+                @if release.decision() == Decision::Pass { "The pass does not rest on that." } @else { "That does not count, because " (words::plain(reason, 200)) "." }
+            }
         }
         (names("Examined without a rebuild by", &without_file))
         (names("Compared by", &comparers))

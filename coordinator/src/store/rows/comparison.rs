@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use quorate_proto::source_comparison::VerifiedComparison;
-use quorate_proto::{ArtifactId, Digest, NodeId, OperatorId, Purl};
+use quorate_proto::{ArtifactId, Digest, NodeId, OperatorId, Purl, Timestamp};
 use quorate_tally::comparisons::ComparisonAnswer;
 use quorate_tally::share::NODES_OF_AN_OPERATOR_MAX;
 
@@ -96,6 +96,10 @@ impl Latest {
         };
         rank[9..].copy_from_slice(&comparison.digest().as_bytes()[..8]);
         Self { node: *comparison.node().as_bytes(), rank, leaf, certificate, end, bytes: u16::try_from(bytes).unwrap_or(u16::MAX) }
+    }
+
+    pub(crate) fn signed_at(&self) -> Timestamp {
+        Timestamp::from_unix_seconds(i64::from_be_bytes(*self.rank.first_chunk().expect("a rank begins with the time")))
     }
 
     /// Returns the place of the envelope in its entry bundle, if that is known.

@@ -72,7 +72,24 @@ async fn a_flagged_release_speaks_for_its_package_if_it_was_uploaded_after_the_h
         assert_eq!(scene.badge(name).await, shown, "{name}");
     }
     let page = scene.page("/package/pkg:pypi/timeless").await;
-    assert!(page.contains("a flagged release may have been uploaded after") && decisions(&page) == ["pass", "fail"], "{page}");
+    assert!(page.contains("a held or failed release may have been uploaded after") && decisions(&page) == ["pass", "fail"], "{page}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_later_upload_speaks_for_its_package_as_soon_as_comparisons_hold_it() {
+    let mut scene = Scene::start().await;
+    for (name, later, status, shown) in [
+        ("hijacked", "1.1", CodeStatus::Unexplained, "1.1 fail"),
+        ("generated", "1.1", CodeStatus::Unchecked, "1.1 hold"),
+        ("backported", "1.1", CodeStatus::Checked, "3.0 pass"),
+        ("nightly", "4.0.dev1", CodeStatus::Unchecked, "3.0 pass"),
+    ] {
+        scene.upload_honest(name, "3.0", Some(20)).await;
+        scene.compare(3, &artifact(name, later, ""), status).await;
+        assert_eq!(scene.badge(name).await, shown, "{name}");
+    }
+    scene.upload_honest("generated", "3.1", Some(0)).await;
+    assert_eq!(scene.badge("generated").await, "3.1 pass");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -109,12 +126,13 @@ async fn an_advisory_speaks_for_a_package_only_if_operators_have_seen_the_later_
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_package_with_over_a_thousand_releases_has_no_newest() {
-    let scene = Scene::start().await;
+    let mut scene = Scene::start().await;
+    scene.upload_honest("nightly", "2.0", Some(0)).await;
     let compare = |minor| checked(&scene.network.nodes[0], &artifact("nightly", &format!("1.{minor}"), ""), 5);
     for batch in (0..1_000).map(compare).collect::<Vec<_>>().chunks(200) {
         accept(&scene.running, batch).await;
     }
-    assert_eq!(scene.badge("nightly").await, "1.999 hold");
+    assert_eq!(scene.badge("nightly").await, "2.0 pass");
     accept(&scene.running, &[compare(1_000)]).await;
     assert_eq!(scene.badge("nightly").await, "newest release unknown");
     assert!(scene.page("/package/pkg:pypi/nightly").await.contains("this package has too many releases"));
