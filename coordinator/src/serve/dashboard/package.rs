@@ -138,11 +138,12 @@ impl Package {
             };
         };
         let which = if self.asked.version().is_some() { "Release" } else { "Newest release:" };
-        let flagged = self.timeline.iter().filter(|release| release.is_flagged() && release.package != first.package).count();
+        let stopped =
+            self.timeline.iter().filter(|release| release.decision() != Decision::Pass && release.package != first.package).count();
         html! {
             (release::banner(first, &format!("{which} {}", words::package(&first.package).1)))
             @if self.asked.version().is_none() { p class="quiet" { "The registry may have a newer release, which no operator has checked yet." } }
-            @if flagged > 0 { p class="warn" { "The list below also has " (words::counted(flagged, "flagged release")) "." } }
+            @if stopped > 0 { p class="warn" { "The list below also has " (words::counted(stopped, "held or failed release")) "." } }
         }
     }
 

@@ -88,6 +88,7 @@ async fn a_later_upload_speaks_for_its_package_as_soon_as_comparisons_hold_it() 
         scene.compare(3, &artifact(name, later, ""), status).await;
         assert_eq!(scene.badge(name).await, shown, "{name}");
     }
+    assert!(scene.page("/package/pkg:pypi/nightly").await.contains("also has 1 held or failed release"));
     scene.upload_honest("generated", "3.1", Some(0)).await;
     assert_eq!(scene.badge("generated").await, "3.1 pass");
 }
