@@ -41,10 +41,8 @@ impl ReleaseReader<'_> {
             failed_or_none => return Ok(failed_or_none.into()),
         };
         let uploaded = highest.uploaded();
-        let rivals = self.rivals_of(versions, &highest)?;
-        if rivals.len() > RIVALS_READ_MAX {
-            return Ok(Newest::Unclear);
-        }
+        let since = if uploaded.is_some() { uploaded } else { self.store.compared_at(&highest.package)? };
+        let Some(rivals) = self.rivals_of(versions, &highest.package, since)? else { return Ok(Newest::Unclear) };
         let gravity = |release: &Release| (release.decision(), release.is_flagged());
         let (mut worst, mut undated_gravity) = (highest, None);
         for rival in rivals {
@@ -63,18 +61,21 @@ impl ReleaseReader<'_> {
         Ok(if undated_gravity > Some(gravity(&worst)) { Newest::Unclear } else { Some(worst).into() })
     }
 
-    /// Lists the releases that may be later and worse than `highest`. Evidence follows an upload, so older evidence rules a release out.
-    fn rivals_of<'v>(&self, versions: &'v Versions, highest: &Release) -> Result<Vec<&'v Purl>, StoreError> {
-        let since = highest.uploaded().or(self.store.compared_at(&highest.package)?);
+    /// Lists the releases that may be later and worse than `highest`, or returns `None` if they are too many. Evidence follows an upload,
+    /// so a release whose evidence is older than `since` is left out.
+    fn rivals_of<'v>(&self, versions: &'v Versions, highest: &Purl, since: Option<Timestamp>) -> Result<Option<Vec<&'v Purl>>, StoreError> {
         let suspects = self.suspects_of(&versions.package, since)?;
         let mut rivals = Vec::new();
-        for release in versions.releases.iter().filter(|release| **release != highest.package) {
+        for release in versions.releases.iter().filter(|release| *release != highest) {
             let compared = if versions.is_prerelease(release) { None } else { self.store.compared_at(release)? };
             if suspects.contains(version(release)) || (compared.is_some() && compared >= since) {
                 rivals.push(release);
             }
+            if rivals.len() > RIVALS_READ_MAX {
+                return Ok(None);
+            }
         }
-        Ok(rivals)
+        Ok(Some(rivals))
     }
 
     /// Returns the versions that an advisory names, and those with a verdict that needs attention and is no older than `since`.
